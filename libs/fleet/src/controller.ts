@@ -1,14 +1,18 @@
 /** A controller is one loop of fleetd, such as the agent or the engine. `createFleet` runs a list of them. */
+
+import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { BrakePolicy, Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import type { Checkpointer } from './agent/checkpoint.ts'
+import type { MachineBoot } from './agent/ended-runs.ts'
 import type { Registration } from './agent/registration.ts'
 import type { RuntimeCache } from './agent/runtime-cache.ts'
 import type { OwnMachineInput } from './agent/target.ts'
 import type { FleetEvents } from './events.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
+import type { Keyspace } from './registry/keyspace.ts'
 import type { Registry } from './registry/registry.ts'
 import type { StoreHealth } from './store-health.ts'
 
@@ -24,23 +28,46 @@ export type Controller = {
   readonly close?: (signal: AbortSignal, shutdown: { readonly isRestarting: boolean }) => Promise<void>
 }
 
-/** The settings of `FleetConfig` that controllers need, with the defaults applied. */
-export type ControllerConfig = {
-  readonly agentTtlSeconds: number
-  readonly engineIntervalMs: number
-  readonly engineDisabled: boolean
-  readonly isAgent: boolean
-  readonly seesSlice: boolean
-  readonly brake: BrakePolicy | 'off'
-  readonly drainOnStop: boolean
+export type FleetConfig = {
+  readonly prefix?: string | undefined
+  /** TTL of the machine key: how long the machine counts as alive without a heartbeat. Whole seconds, default 5. */
+  readonly agentTtlSeconds?: number | undefined
+  /** How often the engine's lease is renewed; the lease lives five times as long. Default 2 s. */
+  readonly engineIntervalMs?: number | undefined
+  /** Whether this machine never becomes the leader. */
+  readonly engineDisabled?: boolean | undefined
+  /**
+   * Whether the store restricts this machine to `agentRights`. It then never becomes the leader, its API can change
+   * only its own cordon, and it serves only its own logs.
+   */
+  readonly isAgent?: boolean | undefined
+  /** `slice`: this machine follows only its own units, never leads, and offers no watch. Default `cluster`. */
+  readonly agentView?: 'cluster' | 'slice' | undefined
+  /** Page size of the API's lists, 1 to 65,535. Default 100. */
+  readonly tokenLimit?: number | undefined
+  /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
+  readonly brake?: BrakePolicy | 'off' | undefined
+  /**
+   * Whether fleetd stops all units when it exits. By default they keep running, so that a restart of fleetd disturbs
+   * nothing.
+   */
+  readonly drainOnStop?: boolean | undefined
 }
+
+/** `FleetConfig` with the defaults applied. */
+export type ControllerConfig = {
+  readonly [Name in Exclude<keyof FleetConfig, 'agentView'>]-?: NonNullable<FleetConfig[Name]>
+} & { readonly seesSlice: boolean }
 
 /** The dependencies that all controllers of one fleetd share. */
 export type ControllerContext = {
   readonly config: ControllerConfig
   /** This machine. Its metadata can change at run time. */
   readonly machine: () => OwnMachineInput & { readonly bootId: string }
+  readonly here: MachineBoot
   readonly policy: Policy
+  readonly kv: Kv
+  readonly keyspace: Keyspace
   readonly registry: Registry
   readonly observed: ObservedCluster
   readonly health: StoreHealth

@@ -1,5 +1,6 @@
 /** Log lines and metrics of the service: one function per event. */
-import { createStoreLog, type StoreLog } from '@cluster/kv'
+
+import { createStoreLog } from '@cluster/kv'
 import {
   type Clock,
   createLogLimiter,
@@ -12,42 +13,7 @@ import {
 import type { ClusterTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
-export type FleetEvents = {
-  readonly registered: (fields: { readonly machine: string; readonly how: 'new' | 'resumed' | 'again' }) => void
-  readonly registrationRefused: (fields: { readonly machine: string; readonly reason: string }) => void
-  readonly store: Pick<StoreLog, 'outageStarted' | 'outageEnded'>
-  readonly heartbeatFailed: (error: unknown) => void
-  readonly storeLostData: (fields: {
-    readonly revision: number
-    readonly before: number
-    /** Names of the units that run here and that the store has lost. */
-    readonly units: string
-  }) => void
-  readonly leads: (fields: { readonly machine: string }) => void
-  readonly leadsNoMore: (fields: { readonly machine: string }) => void
-  readonly engineVersionTooNew: (fields: { readonly found: number; readonly ours: number }) => void
-  readonly engineRound: (fields: { readonly seconds: number; readonly tasks: number }) => void
-  readonly engineFailed: (error: unknown) => void
-  readonly machineAway: (fields: { readonly machine: string; readonly units: number }) => void
-  /** The brake holds units back. Always updates the gauge, and logs only if `isNews`. */
-  readonly brakeHolds: (
-    fields: { readonly text: string; readonly machines: readonly string[]; readonly units: number },
-    isNews: boolean,
-  ) => void
-  readonly brakeEnds: (fields: { readonly how: string }) => void
-  readonly engineTask: (task: ClusterTask) => void
-  readonly engineTaskConflicted: (task: ClusterTask) => void
-  readonly agentTask: (task: MachineTask) => void
-  readonly agentTaskFailed: (task: MachineTask, error: unknown, retryInMs: number) => void
-  readonly unitKeptOff: (fields: { readonly unit: string; readonly rule: string }) => void
-  readonly agentFailed: (error: unknown) => void
-  readonly publishFailed: (error: unknown, fields: { readonly unit: string }) => void
-  readonly claimFailed: (error: unknown, fields: { readonly unit: string }) => void
-  readonly permitEnded: (fields: { readonly unit: string }) => void
-  readonly textRemoved: (fields: { readonly hash: string }) => void
-  readonly leftoversRemoved: (fields: { readonly unit: string }) => void
-  readonly apiFailed: (error: unknown, fields: { readonly method: string; readonly path: string }) => void
-}
+export type FleetEvents = ReturnType<typeof createEvents>
 
 /** Log lines of one kind per ten minutes; further ones are only counted. */
 const unitLinesMax = 20
@@ -61,7 +27,7 @@ const errorFields = (error: unknown) => ({
  * Creates the logging and metrics functions. Metric names of fleet 1.0 are kept for existing dashboards; new ones end
  * in their unit.
  */
-export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEvents {
+export function createEvents(log: Logger, meter: Meter, clock: Clock) {
   const leaderStart = meter.gauge('fleet_engine_leader_start_time', 'When this machine became leader, 0 if it is not')
   const tasks = meter.counter('fleet_engine_task_count_total', 'Tasks of the engine', ['type'])
   const taskFailures = meter.counter('fleet_engine_task_failure_count_total', 'Tasks that bounced', ['type'])
@@ -86,64 +52,72 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
 
   /** The last failure of each unit, so that a retry that fails in the same way is not logged again. */
   const failures = new Map<string, string>()
+  /** An event for a failed call. An error of the store is logged only as part of its outage. */
+  const failure =
+    (message: string, count?: () => void) =>
+    (error: unknown, fields?: LogFields): void => {
+      count?.()
+      if (!store.failed(error, fields)) log.warn(message, { ...fields, ...errorFields(error) })
+    }
 
   return {
-    registered(fields) {
+    registered(fields: { machine: string; how: 'new' | 'resumed' | 'again' }) {
       if (fields.how !== 'again') return log.info('machine registered', fields)
       log.warn('the store had lost this machine; registered again', {
         ...fields,
         hint: 'if the store was well and nobody removed the key, this machine stood still: look at its load',
       })
     },
-    registrationRefused: (fields) => log.error('machine not registered', fields),
+    registrationRefused: (fields: { machine: string; reason: string }): void =>
+      log.error('machine not registered', fields),
     store,
-    heartbeatFailed(error) {
-      beats.add()
-      if (!store.failed(error)) log.warn('heartbeat failed', errorFields(error))
-    },
-    claimFailed(error, fields) {
+    heartbeatFailed: failure('heartbeat failed', () => beats.add()),
+    claimFailed(error: unknown, fields: { unit: string }): void {
       if (store.failed(error)) return
       tell('claim', (all) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all), {
         ...fields,
         ...errorFields(error),
       })
     },
-    permitEnded: (fields) => log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
-    storeLostData(fields) {
+    permitEnded: (fields: { unit: string }): void =>
+      log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
+    /** `units`: the names of the units that run here and that the store has lost. */
+    storeLostData(fields: { revision: number; before: number; units: string }): void {
       log.error('the store has lost data: units that run here and that it does not know are kept', {
         ...fields,
         hint: 'start them again with fleetctl, which may move them to other machines; to end one, submit and destroy it',
       })
     },
-    leads(fields) {
+    leads(fields: { machine: string }): void {
       leaderStart.set(Math.floor(clock.nowMs() / 1000))
       log.info('engine leads', fields)
     },
-    leadsNoMore(fields) {
+    leadsNoMore(fields: { machine: string }): void {
       leaderStart.set(0)
       brakeUnits.set(0)
       log.info('engine leads no more', fields)
     },
-    engineVersionTooNew: (fields) =>
+    engineVersionTooNew: (fields: { found: number; ours: number }): void =>
       fields.found === migrationEngineVersion
         ? log.warn('the cluster is moving to another store; no unit is placed or moved until that is finished', {
             hint: 'when all machines use the new store: kvctl migrate --finish OLD NEW; when all have stayed with the old one: kvctl migrate --finish NEW OLD',
           })
         : log.warn('the registry belongs to a newer engine, this one takes no part', fields),
-    engineRound({ seconds, tasks: count }) {
+    engineRound({ seconds, tasks: count }: { seconds: number; tasks: number }): void {
       rounds.add()
       roundSeconds.observe(seconds)
       log.debug('engine round', { seconds, tasks: count })
     },
-    engineFailed(error) {
-      roundFailures.add({ type: 'run' })
-      if (!store.failed(error)) log.warn('engine round failed', errorFields(error))
-    },
-    machineAway(fields) {
+    engineFailed: failure('engine round failed', () => roundFailures.add({ type: 'run' })),
+    machineAway(fields: { machine: string; units: number }): void {
       roundFailures.add({ type: 'machine_away' })
       log.warn('a machine is lost, its units move', fields)
     },
-    brakeHolds({ text, machines, units }, isNews) {
+    /** The brake holds units back. Always updates the gauge, and logs only if `isNews`. */
+    brakeHolds(
+      { text, machines, units }: { text: string; machines: readonly string[]; units: number },
+      isNews: boolean,
+    ): void {
       brakeUnits.set(units)
       if (!isNews) return
       log.error(`the brake holds: ${text}`, {
@@ -153,49 +127,44 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock): FleetEven
         hint: 'bring the machines back; or, if they are lost, run: fleetctl brake release',
       })
     },
-    brakeEnds(fields) {
+    brakeEnds(fields: { how: string }): void {
       brakeUnits.set(0)
       log.info('the brake holds no longer', fields)
     },
-    engineTask(task) {
+    engineTask(task: ClusterTask): void {
       tasks.add({ type: task.kind })
       const { unit, machine, reason } = task
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
     },
-    engineTaskConflicted(task) {
+    engineTaskConflicted(task: ClusterTask): void {
       taskFailures.add({ type: task.kind })
       roundFailures.add({ type: 'schedule' })
       log.info('somebody else changed the unit, deciding anew', { unit: task.unit, task: task.kind })
     },
-    agentTask(task) {
+    agentTask(task: MachineTask): void {
       agentTasks.add({ type: task.kind })
       failures.delete(task.kind === 'reload' ? '' : task.unit)
       if (task.kind !== 'reload') log.info(`unit ${done[task.kind]}`, { unit: task.unit, reason: task.reason })
     },
-    agentTaskFailed(task, error, retryInMs) {
+    agentTaskFailed(task: MachineTask, error: unknown, retryInMs: number): void {
       agentFailures.add({ type: task.kind })
-      const unit = task.kind === 'reload' ? {} : { unit: task.unit }
+      const unit = task.kind === 'reload' ? undefined : task.unit
       const why = errorFields(error)
-      const failure = `${task.kind} ${why.error}`
-      if (failures.get(unit.unit ?? '') === failure) return
+      const text = `${task.kind} ${why.error}`
+      if (failures.get(unit ?? '') === text) return
       // Bounds the map. Clearing it only repeats some log lines.
       if (failures.size >= 1000) failures.clear()
-      failures.set(unit.unit ?? '', failure)
-      const say = (fields: LogFields): void => log.error('task failed', fields)
-      tell(`${task.kind} ${why.code}`, say, { task: task.kind, ...unit, retryInMs, ...why })
+      failures.set(unit ?? '', text)
+      const fields = { task: task.kind, ...(unit !== undefined && { unit }), retryInMs, ...why }
+      tell(`${task.kind} ${why.code}`, (all) => log.error('task failed', all), fields)
     },
-    unitKeptOff: (fields) => tell('kept off', (all) => log.warn('unit kept off this machine', all), fields),
-    agentFailed(error) {
-      if (!store.failed(error)) log.warn('agent round failed', errorFields(error))
-    },
-    publishFailed(error, fields) {
-      if (!store.failed(error, fields)) log.warn('state not published', { ...fields, ...errorFields(error) })
-    },
-    textRemoved: (fields) => log.debug('text of no unit removed', fields),
-    leftoversRemoved: (fields) => log.debug('keys of no unit removed', fields),
-    apiFailed(error, fields) {
-      if (!store.failed(error, fields)) log.warn('request failed', { ...fields, ...errorFields(error) })
-    },
+    unitKeptOff: (fields: { unit: string; rule: string }): void =>
+      tell('kept off', (all) => log.warn('unit kept off this machine', all), fields),
+    agentFailed: failure('agent round failed'),
+    publishFailed: failure('state not published'),
+    textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),
+    leftoversRemoved: (fields: { unit: string }): void => log.debug('keys of no unit removed', fields),
+    apiFailed: failure('request failed'),
   }
 }
 

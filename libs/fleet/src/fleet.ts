@@ -2,10 +2,11 @@
  * fleetd as a library: connects the registration, the controllers and the API of one machine to a store and a unit
  * manager. Several instances in one process form a cluster, as in the tests.
  */
+
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
-import { type BrakePolicy, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
+import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createVolatileRecordStore, openCheckpointer, type RecordStore } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
@@ -15,7 +16,7 @@ import { type AuditEntry, createRegistryLogins } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ListCertificates, StoreMembers } from './api/context.ts'
 import { alwaysAnswered, createApi } from './api/router.ts'
-import { type ControllerConfig, type ControllerFactory, runControllers } from './controller.ts'
+import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
 import { createEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
@@ -36,32 +37,6 @@ export type FleetMachine = {
   /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
-}
-
-export type FleetConfig = {
-  readonly prefix?: string | undefined
-  /** TTL of the machine key: how long the machine counts as alive without a heartbeat. Whole seconds, default 5. */
-  readonly agentTtlSeconds?: number | undefined
-  /** How often the engine's lease is renewed; the lease lives five times as long. Default 2 s. */
-  readonly engineIntervalMs?: number | undefined
-  /** Whether this machine never becomes the leader. */
-  readonly engineDisabled?: boolean | undefined
-  /**
-   * Whether the store restricts this machine to `agentRights`. It then never becomes the leader, its API can change
-   * only its own cordon, and it serves only its own logs.
-   */
-  readonly isAgent?: boolean | undefined
-  /** `slice`: this machine follows only its own units, never leads, and offers no watch. Default `cluster`. */
-  readonly agentView?: 'cluster' | 'slice' | undefined
-  /** Page size of the API's lists, 1 to 65,535. Default 100. */
-  readonly tokenLimit?: number | undefined
-  /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
-  readonly brake?: BrakePolicy | 'off' | undefined
-  /**
-   * Whether fleetd stops all units when it exits. By default they keep running, so that a restart of fleetd disturbs
-   * nothing.
-   */
-  readonly drainOnStop?: boolean | undefined
 }
 
 export type FleetOptions = {
@@ -135,15 +110,12 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     },
     async run(signal) {
       let isRestarting = false
+      const onStopped = async (): Promise<void> => {
+        isRestarting = (await options.isRestarting?.()) ?? false
+      }
+      const services = [observed.run, registration.run]
       const failures = await runControllers(
-        {
-          controllers,
-          services: [observed.run, registration.run],
-          registered: registration.registered,
-          onStopped: async () => {
-            isRestarting = (await options.isRestarting?.()) ?? false
-          },
-        },
+        { controllers, services, registered: registration.registered, onStopped },
         signal,
       )
       const deadline = new AbortController()
@@ -157,24 +129,12 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   }
 }
 
-function withDefaults(
-  config: FleetConfig = {},
-): ControllerConfig & { readonly prefix: string; readonly tokenLimit: number } {
+function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { prefix = defaultPrefix, agentTtlSeconds = 5, engineIntervalMs = 2000, tokenLimit = 100 } = config
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const seesSlice = config.agentView === 'slice'
-  const engineDisabled = isAgent || seesSlice || config.engineDisabled === true
-  return {
-    prefix,
-    agentTtlSeconds,
-    engineIntervalMs,
-    tokenLimit,
-    isAgent,
-    brake,
-    drainOnStop,
-    seesSlice,
-    engineDisabled,
-  }
+  const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
+  return { ...role, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
 
 async function createContext(options: FleetOptions, machine: () => FleetMachine) {
@@ -197,25 +157,18 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
       signal.throwIfAborted()
     }
   }
-  const shared = { health, events, clock, random }
+  const shared = { kv, keyspace, registry, health, events, clock, random, log }
   const observed = createObservedCluster({
     ...shared,
-    kv,
-    keyspace,
     machine: id,
-    log,
     losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
     stallTimeoutMs: ttlMs,
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
-  const checkpointer = await openCheckpointer(
-    options.records ?? createVolatileRecordStore(),
-    { machine: id, bootId },
-    log,
-  )
+  const here = { machine: id, bootId }
+  const checkpointer = await openCheckpointer(options.records ?? createVolatileRecordStore(), here, log)
   const registration = createRegistration({
     ...shared,
-    registry,
     machine: () => {
       const { publicIp, metadata, hostName } = machine()
       return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice: seesSlice || undefined }
@@ -224,25 +177,12 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     checkpointer,
     observed,
   })
-  return {
-    ...shared,
-    config,
-    machine,
-    policy,
-    units,
-    keyspace,
-    registry,
-    observed,
-    registration,
-    runtimeCache,
-    checkpointer,
-  }
+  return { ...shared, config, machine, here, policy, units, observed, registration, runtimeCache, checkpointer }
 }
 
 function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof createContext>>): Handler {
-  const { config, policy, keyspace, registry, observed, registration, events, clock, random } = context
-  const { kv } = options
-  const { id } = options.machine
+  const { config, here, registry, observed, registration, clock } = context
+  const { readLog } = options
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   observed.onChange(() => {
     pageView = undefined
@@ -254,25 +194,17 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
     return view
   }
   const answer = createApi({
-    registry,
+    ...options,
+    ...context,
     readView,
     tokenLimit: config.tokenLimit,
-    policy,
     nowMs: clock.nowMs,
     feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
-    logs:
-      options.readLog &&
-      createRemoteLogs({ kv, keyspace, machine: id, observed, readLog: options.readLog, clock, random }),
-    store: options.store,
-    certificates: options.certificates,
+    logs: readLog && createRemoteLogs(context, readLog),
     logins: createRegistryLogins(registry, clock),
-    agent: config.isAgent ? id : undefined,
-    events,
-    version: options.version,
+    agent: config.isAgent ? here.machine : undefined,
     isServing: registration.isCurrent,
     trouble: registration.lastError,
-    metricsText: options.metricsText,
-    audit: options.audit,
   })
   // With socket activation, the request that starts fleetd waits for the registration and does not get a 503.
   return async (request) => {

@@ -3,8 +3,9 @@
  * While the store cannot be read there is no view, which is different from an empty one, so no controller acts on stale
  * data.
  */
+
 import { type FollowUpdate, type FollowView, follow, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
-import { type Clock, createLogLimiter, type Logger, type LogLimiter, type Random } from '@cluster/prelude'
+import { type Clock, createLogLimiter, type LogFields, type Logger, type Random } from '@cluster/prelude'
 import { createMachineLosses, type MachineLosses } from './engine/machine-losses.ts'
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
@@ -58,21 +59,10 @@ export type ObservedClusterOptions = {
 /** A larger update yields to the event loop while it is read. */
 const readAtOnceMax = 128
 
-export function createObservedCluster({
-  kv,
-  keyspace,
-  machine,
-  health,
-  events,
-  clock,
-  random,
-  log,
-  losses: lossTimes,
-  stallTimeoutMs,
-  loadedUnits,
-}: ObservedClusterOptions): ObservedCluster {
+export function createObservedCluster(options: ObservedClusterOptions): ObservedCluster {
+  const { kv, keyspace, machine, health, events, clock, random, log, stallTimeoutMs, loadedUnits } = options
   const reader = createViewReader(keyspace)
-  const losses = createMachineLosses(lossTimes)
+  const losses = createMachineLosses(options.losses)
   const listeners: ((change: RegistryChange) => void)[] = []
   let view: ClusterView | undefined
   /** The revision that the watch has reached; `undefined` during an outage or a resync. */
@@ -83,6 +73,16 @@ export function createObservedCluster({
   let reported = new Set<string>()
   let known: ClusterView['problems'] = []
   const tally = createLogLimiter(clock)
+
+  /** Logs each problem once until it disappears. Many problems of one kind are rate-limited and counted. */
+  const reportProblems = ({ problems }: ClusterView): void => {
+    const before = reported
+    reported = new Set(problems.map(({ key, problem }) => `${key} ${problem}`))
+    const warn = (fields: LogFields): void => log.warn('a value in the registry cannot be used', fields)
+    for (const { key, problem } of problems) {
+      if (!before.has(`${key} ${problem}`)) tally.add(keyspace.parse(key).kind, warn, { key, problem })
+    }
+  }
 
   const read = async ({ resync, changedKeys, entries, revision }: FollowView): Promise<ClusterView> => {
     if (resync) return await runYielding(reader.readYielding(entries.values(), revision))
@@ -104,7 +104,7 @@ export function createObservedCluster({
     }
     // The previous view stays in place until the update is read completely.
     view = await read(update)
-    if (view.problems !== known) reported = reportProblems(view, reported, { keyspace, tally, log })
+    if (view.problems !== known) reportProblems(view)
     known = view.problems
     tally.flush()
     if (resync) losses.resynced()
@@ -163,11 +163,11 @@ export function createObservedCluster({
     }
     const dog = watchDog()
     try {
-      const options = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
+      const following = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
       const updates =
         loadedUnits === undefined
-          ? follow(kv, keyspace.prefix, options)
-          : followSlice(kv, keyspace, { ...options, machine, loadedUnits: () => loadedUnits(both) })
+          ? follow(kv, keyspace.prefix, following)
+          : followSlice(kv, keyspace, { ...following, machine, loadedUnits: () => loadedUnits(both) })
       for await (const update of updates) await handle(update)
     } finally {
       session.abort()
@@ -204,22 +204,3 @@ const withLeaseOf = (view: ClusterView, entry: KvEntry | undefined, revision: Re
   revision,
   lease: view.lease && { ...view.lease, revision: entry?.revision ?? view.lease.revision },
 })
-
-/** Logs each problem once until it disappears. Many problems of one kind are rate-limited and counted. */
-function reportProblems(
-  { problems }: ClusterView,
-  before: ReadonlySet<string>,
-  { keyspace, tally, log }: { readonly keyspace: Keyspace; readonly tally: LogLimiter; readonly log: Logger },
-): Set<string> {
-  const now = new Set<string>()
-  for (const { key, problem } of problems) {
-    const text = `${key} ${problem}`
-    now.add(text)
-    if (before.has(text)) continue
-    tally.add(keyspace.parse(key).kind, (fields) => log.warn('a value in the registry cannot be used', fields), {
-      key,
-      problem,
-    })
-  }
-  return now
-}

@@ -2,7 +2,7 @@
  * The level-triggered loop of all controllers: run a round, then wait for a trigger or a timeout. An event only starts
  * a round; the round decides from the current state. A failed round is retried with back-off.
  */
-import { type Backoff, jitteredBackoffMs, type Random, type Trigger } from '@cluster/prelude'
+import { jitteredBackoffMs, type Random, type Trigger } from '@cluster/prelude'
 
 export type ReconcileLoopOptions = {
   readonly trigger: Trigger
@@ -10,14 +10,12 @@ export type ReconcileLoopOptions = {
   readonly round: (signal: AbortSignal) => Promise<number>
   /** Called when a round has failed. The loop continues. */
   readonly onFailure: (error: unknown) => void
-  /** The back-off after failed rounds, with jitter. */
-  readonly backoff?: Backoff | undefined
   readonly random: Random
 }
 
 /** Runs rounds until the signal fires; a round that is under way is finished first. Never rejects. */
 export async function runReconcileLoop(
-  { trigger, round, onFailure, backoff = { initialMs: 250, maxMs: 5000 }, random }: ReconcileLoopOptions,
+  { trigger, round, onFailure, random }: ReconcileLoopOptions,
   signal: AbortSignal,
 ): Promise<void> {
   let failures = 0
@@ -29,7 +27,7 @@ export async function runReconcileLoop(
     } catch (error) {
       if (signal.aborted) return
       onFailure(error)
-      waitMs = jitteredBackoffMs(backoff, failures, random)
+      waitMs = jitteredBackoffMs({ initialMs: 250, maxMs: 5000 }, failures, random)
       failures += 1
     }
     await trigger.wait(waitMs, signal)

@@ -3,14 +3,14 @@
  * a request key and the other writes a reply key. Both have a short TTL, and replies lie beside the registry's prefix,
  * where no machine watches.
  */
+
 import type { FleetLogLine } from '@cluster/fleet-api'
-import type { Kv } from '@cluster/kv'
-import { type Clock, describeError, type Random } from '@cluster/prelude'
+import { describeError } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
+import * as v from 'valibot'
+import type { ControllerContext } from './controller.ts'
 import { FleetError } from './errors.ts'
-import type { ObservedCluster } from './observed-cluster.ts'
-import type { Keyspace } from './registry/keyspace.ts'
-import { asObject, readFields, sanitizeCount, sanitizeLine } from './registry/stored-value.ts'
+import { countField, goStruct, lenient, lineField, parseStored } from './registry/stored-value.ts'
 
 export type LogQuery = {
   readonly unit: string
@@ -44,25 +44,25 @@ const answersAtOnceMax = 8
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
 
-export type RemoteLogsOptions = {
-  readonly kv: Kv
-  readonly keyspace: Keyspace
-  readonly machine: string
-  readonly observed: Pick<ObservedCluster, 'onChange'>
-  readonly readLog: ReadLog
-  readonly clock: Clock
-  readonly random: Random
-}
+const querySchema = goStruct({ unit: lineField, lines: countField, afterMs: lenient(v.number()) })
 
-export function createRemoteLogs({
-  kv,
-  keyspace,
-  machine,
-  observed,
-  readLog,
-  clock,
-  random,
-}: RemoteLogsOptions): RemoteLogs {
+const logLineSchema = v.object({
+  timeMs: v.fallback(v.number(), 0),
+  message: v.fallback(v.string(), ''),
+  program: v.optional(lineField),
+  pid: v.optional(countField),
+  priority: v.optional(countField),
+})
+/** The reply is untrusted, like every value in the store. */
+const answerSchema = goStruct({
+  lines: lenient(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
+  problem: lineField,
+})
+
+/** Serves other machines' requests for the logs of this one, and makes such requests. */
+export function createRemoteLogs(context: ControllerContext, readLog: ReadLog): RemoteLogs {
+  const { kv, keyspace, observed, clock, random } = context
+  const { machine } = context.here
   const readHere = async ({ unit, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {
     const found: FleetLogLine[] = []
     const since = afterMs === undefined ? {} : { sinceMs: afterMs }
@@ -82,15 +82,9 @@ export function createRemoteLogs({
   /** Replies to another machine's request. */
   const answer = async (id: string): Promise<void> => {
     const question = await kv.get(keyspace.logQuestion(machine, id))
-    const fields = question === undefined ? undefined : readFields(question.value)
-    if (fields?.ok !== true) return
-    const [unit, lines, afterMs] = [
-      sanitizeLine(fields.value.get('unit')),
-      sanitizeCount(fields.value.get('lines')),
-      fields.value.get('afterms'),
-    ]
-    const after = typeof afterMs === 'number' ? afterMs : undefined
-    const value = await readHere({ unit, lines: Math.min(lines, logLinesMax), afterMs: after }).then(
+    const query = parseStored(querySchema, question?.value ?? '')
+    if (!query.ok) return
+    const value = await readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }).then(
       (found) => JSON.stringify({ lines: found }),
       (error: unknown) => JSON.stringify({ problem: describeError(error).join(': ') }),
     )
@@ -136,22 +130,9 @@ export function createRemoteLogs({
 }
 
 function readAnswer(value: string, unit: string, machine: string): readonly FleetLogLine[] {
-  const fields = readFields(value)
-  const lines = fields.ok ? fields.value.get('lines') : undefined
-  if (!Array.isArray(lines)) {
-    throw cannotRead(unit, machine, fields.ok ? sanitizeLine(fields.value.get('problem')) : fields.error.message)
-  }
-  // The reply is untrusted, like every value in the store.
-  return lines.map((line: unknown) => {
-    const { timeMs, message, program, pid, priority } = asObject(line)
-    return {
-      timeMs: typeof timeMs === 'number' ? timeMs : 0,
-      message: typeof message === 'string' ? message : '',
-      program: program === undefined ? undefined : sanitizeLine(program),
-      pid: pid === undefined ? undefined : sanitizeCount(pid),
-      priority: priority === undefined ? undefined : sanitizeCount(priority),
-    }
-  })
+  const answer = parseStored(answerSchema, value)
+  if (answer.ok && answer.value.lines !== undefined) return answer.value.lines
+  throw cannotRead(unit, machine, answer.ok ? answer.value.problem : answer.error.message)
 }
 
 const cannotRead = (unit: string, machine: string, why: string): FleetError =>

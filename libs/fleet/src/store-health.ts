@@ -3,37 +3,32 @@
  * store was healthy long enough: a store that was paused expires all keys at once when it resumes (docs/rules/fleet.md
  * trap 5).
  */
-export type StoreHealth = {
-  readonly succeeded: () => void
-  readonly failed: () => void
-  /** Start of the unbroken run of successes that lasts until now; `undefined` while there is none. */
-  readonly healthySinceMs: () => number | undefined
-  /** Time of the last successful request; `undefined` before the first. */
-  readonly lastSuccessMs: () => number | undefined
-}
+export type StoreHealth = ReturnType<typeof createStoreHealth>
 
 /**
  * @param gapMaxMs a longer gap between two successes counts as an outage even without an error, because this process
  *   may have been paused
  */
-export function createStoreHealth(nowMs: () => number, gapMaxMs: number): StoreHealth {
+export function createStoreHealth(nowMs: () => number, gapMaxMs: number) {
   let healthySinceMs: number | undefined
   let lastSuccessMs: number | undefined
   return {
-    succeeded() {
+    succeeded(): void {
       const now = nowMs()
       if (healthySinceMs === undefined || lastSuccessMs === undefined || now - lastSuccessMs > gapMaxMs) {
         healthySinceMs = now
       }
       lastSuccessMs = now
     },
-    failed() {
+    failed(): void {
       healthySinceMs = undefined
     },
-    healthySinceMs() {
+    /** Start of the unbroken run of successes that lasts until now; `undefined` while there is none. */
+    healthySinceMs(): number | undefined {
       const isSilent = lastSuccessMs === undefined || nowMs() - lastSuccessMs > gapMaxMs
       return isSilent ? undefined : healthySinceMs
     },
-    lastSuccessMs: () => lastSuccessMs,
+    /** Time of the last successful request; `undefined` before the first. */
+    lastSuccessMs: (): number | undefined => lastSuccessMs,
   }
 }

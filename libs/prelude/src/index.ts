@@ -26,5 +26,6 @@ export {
 } from './ports.ts'
 export { type Err, err, map, type Ok, ok, type Result } from './result.ts'
 export { seededRandom } from './seeded-random.ts'
+export { SetMultimap } from './set-multimap.ts'
 export { createTrigger, type Trigger } from './trigger.ts'
 export { excerpt, formatCodePoint, visibleControls, visibleText } from './visible-text.ts'

@@ -5,6 +5,7 @@
  * One round: observe the registry and systemd (`observe.ts`), plan (`target.ts`, `round-plan.ts`), and run the steps
  * (`step-runner.ts`). Each phase sends events to the state machines of the units (`unit-fsm.ts`).
  */
+
 import { createTrigger } from '@cluster/prelude'
 import { type MachineTarget, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -13,37 +14,27 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { affectsMachine } from './change-filter.ts'
 import type { Claims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
-import { dueOrders } from './due-orders.ts'
 import { unloadDuplicates } from './duplicates.ts'
 import { staysEnded } from './ended-runs.ts'
 import type { ReloadTask } from './execute.ts'
-import { observeInterruptions } from './interruptions.ts'
 import { arrivalWindowMs, createManagedUnits, isKnownHere, summarize, type UnitSummary } from './managed-units.ts'
-import { observeUnits } from './observe.ts'
+import { dueOrders, observeInterruptions, observeUnits } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
 import { awaitsFollower, planRound, type RoundPlan, type UnitTask } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { currentUnitsOf, machineTargetOf, type OwnMachineInput } from './target.ts'
 
-export type Agent = {
-  readonly run: (signal: AbortSignal) => Promise<void>
-  /** Triggers a round now. */
-  readonly notify: () => void
-  /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
-  readonly summaries: () => ReadonlyMap<string, UnitSummary>
-}
-
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onSlowUnloadEnded'> & {
+  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+  readonly policy: Policy
   readonly machine: () => OwnMachineInput
   readonly registrationStatus: () => RegistrationStatus
-  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
   readonly claims: Pick<Claims, 'keep' | 'of'>
-  readonly policy: Policy
   /** Time between two rounds when nothing triggers one. */
   readonly intervalMs: number
 }
 
-export function createAgent(options: AgentOptions): Agent {
+export function createAgent(options: AgentOptions) {
   const { machine, registrationStatus, observed, runtimeCache, checkpointer, claims, policy, intervalMs } = options
   const { events, onActed, clock, random } = options
   const trigger = createTrigger(clock)
@@ -136,13 +127,16 @@ export function createAgent(options: AgentOptions): Agent {
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))
 
   return {
+    /** Triggers a round now. */
     notify: trigger.notify,
-    summaries() {
+    /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
+    summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
       const known = managed.entries().filter(([, unit]) => isKnownHere(unit))
       return new Map(known.map(([name, unit]) => [name, summarize(unit, stored?.get(name)?.hash)]))
     },
-    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
+    run: (signal: AbortSignal): Promise<void> =>
+      runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
   }
 }
 

@@ -3,6 +3,7 @@
  * target state is tried at once. Pure.
  */
 import { jitteredBackoffMs } from '@cluster/prelude'
+import type { Step } from './round-plan.ts'
 
 /** Consecutive failures for one `key`, and the time of the next try. */
 export type BackOff = { readonly key: string; readonly failures: number; readonly untilMs: number }
@@ -22,3 +23,33 @@ export function backOffAfterFailure(before: BackOff | undefined, key: string, no
 /** Time until the next try for this key; 0 means now. */
 export const remainingMs = (backOff: BackOff | undefined, key: string, nowMs: number): number =>
   backOff?.key === key ? Math.max(0, backOff.untilMs - nowMs) : 0
+
+export type RetryDelaysInput = {
+  /** The remaining back-off of the step's unit; 0 if there is none. */
+  readonly remainingMs: (step: Step) => number
+  /** The remaining back-off of a failed daemon-reload, which delays all starts. */
+  readonly reloadRemainingMs: number
+}
+
+/**
+ * The delay for each unit that must wait. An order is never delayed. A failed start is also retried at once when other
+ * units are loaded, because its missing dependency may be among them.
+ */
+export function retryDelaysOf(
+  steps: readonly Step[],
+  { remainingMs, reloadRemainingMs }: RetryDelaysInput,
+): ReadonlyMap<string, number> {
+  const waits = new Map<string, number>()
+  for (const step of steps) {
+    const ms = remainingMs(step)
+    if (ms > 0) waits.set(step.unit, ms)
+  }
+  const loads = new Set(steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : [])))
+  if ([...loads].some((unit) => !waits.has(unit))) {
+    for (const { kind, unit } of steps) if (kind === 'start' && !loads.has(unit)) waits.delete(unit)
+  } else if (reloadRemainingMs > 0) {
+    for (const { kind, unit } of steps) if (kind === 'start' || kind === 'restart') waits.set(unit, reloadRemainingMs)
+  }
+  for (const { unit, order } of steps) if (order !== undefined) waits.delete(unit)
+  return waits
+}

@@ -2,8 +2,10 @@
  * The agent's checkpoint: state that must survive a crash of fleetd, but not a reboot. It has the revision of the
  * machine key, the launched units and the orders taken. fleetd keeps the file in `/run`, which a reboot clears.
  */
+
 import { describeError, type Logger } from '@cluster/prelude'
 import * as v from 'valibot'
+import type { MachineBoot } from './ended-runs.ts'
 
 /** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */
 export type RecordStore = {
@@ -12,24 +14,25 @@ export type RecordStore = {
   readonly write: (text: string) => Promise<void>
 }
 
-export type Checkpoint = {
-  readonly machine: string
+const byUnit = v.record(v.string(), v.string())
+
+const checkpointSchema = v.object({
+  machine: v.string(),
   /** A checkpoint from another boot is ignored. */
-  readonly bootId: string
+  bootId: v.string(),
   /** Revision of the last write of the machine key. */
-  readonly presenceRevision?: number | undefined
+  presenceRevision: v.optional(v.number()),
   /** The units that the agent has started, each with the hash of its text at that time. */
-  readonly launched: Readonly<Record<string, string>>
+  launched: byUnit,
   /** The launched units whose start request may not have reached systemd. */
-  readonly starting: readonly string[]
+  starting: v.array(v.string()),
   /** For each unit, the ID of the last order taken, so that no order is carried out twice. */
-  readonly orders: Readonly<Record<string, string>>
-  /**
-   * Running units that the store has lost: `unknown` until they are submitted again, then `known`. See
-   * `data-loss-guard.ts`.
-   */
-  readonly kept: Readonly<Record<string, string>>
-}
+  orders: byUnit,
+  /** Running units that the store has lost: `unknown` until they are submitted again, then `known`. */
+  kept: byUnit,
+})
+
+export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 
 export type Checkpointer = {
   readonly record: () => Checkpoint
@@ -54,18 +57,16 @@ export function createVolatileRecordStore(): RecordStore {
  * Loads the checkpoint of this boot, or begins an empty one. If the machine ID has changed, the launched units are kept
  * and only the revision of the machine key is dropped.
  */
-export async function openCheckpointer(
-  store: RecordStore,
-  { machine, bootId }: Pick<Checkpoint, 'machine' | 'bootId'>,
-  log: Logger,
-): Promise<Checkpointer> {
+export async function openCheckpointer(store: RecordStore, here: MachineBoot, log: Logger): Promise<Checkpointer> {
+  const { machine, bootId } = here
   let record: Checkpoint = { machine, bootId, launched: {}, starting: [], orders: {}, kept: {} }
   try {
-    const text = await store.read()
-    const found = text === undefined ? undefined : decodeCheckpoint(text)
-    if (found?.bootId === bootId) {
-      const { presenceRevision: _, ...units } = found
-      record = found.machine === machine ? found : { ...units, machine }
+    const { success, output: found } = v.safeParse(
+      v.pipe(v.string(), v.parseJson(), checkpointSchema),
+      await store.read(),
+    )
+    if (success && found.bootId === bootId) {
+      record = found.machine === machine ? found : { ...found, machine, presenceRevision: undefined }
     }
   } catch (error) {
     log.warn('the record of the last run cannot be read', { error: describeError(error).join(': ') })
@@ -91,29 +92,6 @@ export async function openCheckpointer(
       isDirty = true
       writing ??= write()
     },
-    flushed: async () => {
-      await writing
-    },
+    flushed: async () => await writing,
   }
-}
-
-const textsSchema = v.record(v.string(), v.string())
-const checkpointSchema = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({
-    machine: v.string(),
-    bootId: v.string(),
-    presenceRevision: v.optional(v.number()),
-    launched: textsSchema,
-    starting: v.array(v.string()),
-    orders: textsSchema,
-    kept: textsSchema,
-  }),
-)
-
-/** Returns `undefined` if the text is not a valid checkpoint. */
-function decodeCheckpoint(text: string): Checkpoint | undefined {
-  const parsed = v.safeParse(checkpointSchema, text)
-  return parsed.success ? parsed.output : undefined
 }

@@ -5,36 +5,13 @@
  * @see docs/decisions/020-at-most-one.md
  */
 
-import { type Clock, createTrigger, type Random, type Trigger } from '@cluster/prelude'
+import { createTrigger, type Trigger } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
-import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
-import type { FleetEvents } from '../events.ts'
-import type { ObservedCluster } from '../observed-cluster.ts'
-import type { Claim, ClaimOutcome, ClaimWrites } from '../registry/claim-writes.ts'
-import type { MachineBoot } from './ended-runs.ts'
+import type { UnitRuntime } from '@cluster/unit-manager'
+import type { ControllerContext } from '../controller.ts'
+import type { Claim, ClaimOutcome } from '../registry/claim-writes.ts'
 
-export type Claims = {
-  /** Claims the `AtMostOne=true` units among these, and releases all other claims. */
-  readonly keep: (runtimes: ReadonlyMap<string, UnitRuntime>) => void
-  /** The state of the unit's claim. `held` means that the unit has a valid permit now. */
-  readonly of: (unit: string) => ClaimOutcome
-  /** Stops renewing. The claims of loaded units stay until they expire, so a restarted daemon continues them. */
-  readonly close: (signal: AbortSignal) => Promise<void>
-}
-
-export type ClaimsOptions = {
-  readonly here: MachineBoot
-  readonly registry: ClaimWrites
-  readonly units: Pick<UnitManager, 'setFencingDeadline'>
-  readonly observed: Pick<ObservedCluster, 'onChange'>
-  /** How long a unit may keep running after the last renewal of its claim. */
-  readonly permitMs: number
-  /** Called when the result of `Claims.of` may have changed. */
-  readonly onChange: () => void
-  readonly events: Pick<FleetEvents, 'claimFailed' | 'permitEnded'>
-  readonly clock: Clock
-  readonly random: Random
-}
+export type Claims = ReturnType<typeof createClaims>
 
 /** Safety margin between killing the unit and the expiry of its claim, for busy machines and clock drift. */
 const marginMs = 2000
@@ -49,8 +26,12 @@ type Kept = {
   stopAtMs?: number | undefined
 }
 
-export function createClaims(options: ClaimsOptions): Claims {
-  const { here, registry, units, observed, permitMs, onChange, events, clock, random } = options
+/** @param onChange called when the result of `of` may have changed */
+export function createClaims(context: ControllerContext, onChange: () => void) {
+  const { config, here, units, observed, events, clock, random } = context
+  const registry = context.registry.claims
+  /** How long a unit may keep running after the last renewal of its claim. */
+  const permitMs = config.agentTtlSeconds * 1000
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
   const [closing, givingUp] = [new AbortController(), new AbortController()]
@@ -115,7 +96,8 @@ export function createClaims(options: ClaimsOptions): Claims {
   }
 
   return {
-    keep(runtimes) {
+    /** Claims the `AtMostOne=true` units among these, and releases all other claims. */
+    keep(runtimes: ReadonlyMap<string, UnitRuntime>): void {
       for (const [unit, kept] of all) {
         const rules = runtimes.get(unit)?.atMostOne
         // The grace period never shrinks: if a renewal's reply were lost, the claim could expire before the last
@@ -134,12 +116,14 @@ export function createClaims(options: ClaimsOptions): Claims {
         loops.add(loop)
       }
     },
-    of(unit) {
+    /** The state of the unit's claim. `held` means that the unit has a valid permit now. */
+    of(unit: string): ClaimOutcome {
       const kept = all.get(unit)
       if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }
       return { kind: kept?.isLoaded === true && isPermitted(kept) ? 'held' : 'taken' }
     },
-    async close(signal) {
+    /** Stops renewing. The claims of loaded units stay until they expire, so a restarted daemon continues them. */
+    async close(signal: AbortSignal): Promise<void> {
       signal.addEventListener('abort', () => givingUp.abort(), { once: true })
       closing.abort()
       await Promise.all(loops)

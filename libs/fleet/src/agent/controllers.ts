@@ -12,13 +12,16 @@ const drainTimeoutMs = 105_000
 
 /** The agent, the publisher of unit states, and the listener for systemd's signals. */
 export const agentControllers: ControllerFactory = (context) => {
-  const { config, registry, registration, units, runtimeCache, clock } = context
-  const { id, bootId } = context.machine()
-  const shared = { ...context, here: { machine: id, bootId }, registrationStatus: registration.registrationStatus }
-  const permitMs = config.agentTtlSeconds * 1000
-  const claims = createClaims({ ...shared, registry: registry.claims, permitMs, onChange: () => agent.notify() })
-  const agent = createAgent({ ...shared, claims, intervalMs: agentIntervalMs, onActed: () => publisher.notify() })
-  const publisher = createPublisher({ ...shared, registry: registry.agent, summaries: agent.summaries })
+  const { config, registration, units, runtimeCache, clock } = context
+  const claims = createClaims(context, (): void => agent.notify())
+  const agent = createAgent({
+    ...context,
+    registrationStatus: registration.registrationStatus,
+    claims,
+    intervalMs: agentIntervalMs,
+    onActed: (): void => publisher.notify(),
+  })
+  const publisher = createPublisher(context, agent.summaries)
 
   const drainUnits = async (): Promise<void> => {
     const limit = new AbortController()

@@ -4,27 +4,19 @@
  * lacks, until that unit is submitted and scheduled again. The protection is per unit, and survives a restart of
  * fleetd.
  */
+
 import { excerpt } from '@cluster/prelude'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'
 
-export type DataLossGuard = {
-  /** Call this with every view. @param resync whether the whole registry was read again */
-  readonly observe: (view: ClusterView, resync: boolean) => void
-  /** Whether the agent must leave the unit running, whatever the registry says. */
-  readonly protects: (unit: string) => boolean
-}
-
-export function createDataLossGuard(
-  checkpointer: Checkpointer,
-  events: Pick<FleetEvents, 'storeLostData'>,
-): DataLossGuard {
+export function createDataLossGuard(checkpointer: Checkpointer, events: Pick<FleetEvents, 'storeLostData'>) {
   /** The last revision that this machine has seen, including before a restart of fleetd. */
   let latest = checkpointer.record().presenceRevision ?? 0
 
   return {
-    observe(view, resync) {
+    /** Call this with every view. @param resync whether the whole registry was read again */
+    observe(view: ClusterView, resync: boolean): void {
       const isKnown = (unit: string): boolean => view.units.has(unit) || view.unreadableUnits.has(unit)
       const { kept: before, launched } = checkpointer.record()
       const missing = resync && view.revision < latest ? Object.keys(launched).filter((unit) => !isKnown(unit)) : []
@@ -41,7 +33,8 @@ export function createDataLossGuard(
       const isNews = left.length !== Object.keys(before).length || left.some(([unit, state]) => before[unit] !== state)
       if (isNews) checkpointer.update({ kept: Object.fromEntries(left) })
     },
-    protects: (unit) => checkpointer.record().kept[unit] !== undefined,
+    /** Whether the agent must leave the unit running, whatever the registry says. */
+    protects: (unit: string): boolean => checkpointer.record().kept[unit] !== undefined,
   }
 }
 

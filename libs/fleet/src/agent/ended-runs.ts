@@ -3,6 +3,7 @@
  * agent records this in the unit's `ended` key. An explicit start, or a reboot of the machine that ran it, runs it
  * again. Pure.
  */
+
 import type { UnitReason } from '@cluster/fleet-api'
 import { activityOf, type UnitRuntime } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
@@ -33,14 +34,8 @@ export type EndedRunInput = {
 }
 
 /** The value for the unit's `ended` key: `undefined` deletes the key, and `as-is` leaves it unchanged. */
-export function endedRunOf({
-  unit,
-  runtime,
-  isLaunched,
-  reason,
-  order,
-  here,
-}: EndedRunInput): EndedRun | undefined | 'as-is' {
+export function endedRunOf(input: EndedRunInput): EndedRun | undefined | 'as-is' {
+  const { unit, runtime, isLaunched, reason, order, here } = input
   if (unit.targetState !== 'launched' || !unit.name.endsWith('.service') || unit.requirements.global) return undefined
   if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
   const activity = activityOf(runtime.activeState)

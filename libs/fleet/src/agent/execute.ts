@@ -3,6 +3,7 @@
  * and paths come before the units that they start. A failed step skips only the later steps of the same unit
  * (docs/rules/fleet.md trap 11).
  */
+
 import type { Clock } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
@@ -35,10 +36,7 @@ export async function executeSteps(
   { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: ExecuteOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
   const skipped = new Set<string>()
-  const triggersFirst = [
-    ...steps.filter(({ unit }) => isTrigger(unit)),
-    ...steps.filter(({ unit }) => !isTrigger(unit)),
-  ]
+  const triggersFirst = triggersThenOthers(steps).flat()
   const of = (...kinds: readonly Step['kind'][]): readonly Step[] =>
     triggersFirst.filter(({ kind }) => kinds.includes(kind))
 
@@ -57,12 +55,9 @@ export async function executeSteps(
 
   await Promise.all(
     of('unload').map(async (step) => {
-      let hasEnded = false
-      const ended = attempt(step, () => units.unload(step.unit)).then(() => {
-        hasEnded = true
-      })
+      const ended = attempt(step, () => units.unload(step.unit))
       const timeout = new AbortController()
-      await Promise.race([ended, clock.sleep(unloadTimeoutMs, timeout.signal)])
+      const hasEnded = await Promise.race([ended.then(() => true), clock.sleep(unloadTimeoutMs, timeout.signal)])
       timeout.abort()
       if (hasEnded) return
       skipped.add(step.unit)
@@ -92,13 +87,11 @@ export async function executeSteps(
   await each(of('stop'), ({ unit }) => units.stop(unit))
   const start = ({ kind, unit }: Step): Promise<void> => (kind === 'restart' ? units.restart(unit) : units.start(unit))
   // systemd refuses to start a socket whose service is running, so all triggers are started before any service.
-  await each(
-    starts.filter(({ unit }) => isTrigger(unit)),
-    start,
-  )
-  await each(
-    starts.filter(({ unit }) => !isTrigger(unit)),
-    start,
-  )
+  for (const some of triggersThenOthers(starts)) await each(some, start)
   return { isReloadPending: isPending }
 }
+
+const triggersThenOthers = (steps: readonly Step[]): readonly (readonly Step[])[] => [
+  steps.filter(({ unit }) => isTrigger(unit)),
+  steps.filter(({ unit }) => !isTrigger(unit)),
+]

@@ -2,18 +2,11 @@
  * Reads the last log lines of failed units. Reading the journal is slow, so it happens in the background, at most once
  * per run, and is rate-limited for a unit that keeps failing.
  */
+
 import type { Clock } from '@cluster/prelude'
 import type { UnitManager } from '@cluster/unit-manager'
 
-export type LogTails = {
-  /**
-   * The last lines of a run; `undefined` while they are being read, for at most half a second.
-   * @param attempt changes with the unit's text and with each order, which invalidates the cached lines
-   */
-  readonly of: (unit: string, invocationId: string, attempt: string) => readonly string[] | undefined
-  /** Drops the cached lines of all other units. */
-  readonly keepOnly: (units: ReadonlyMap<string, unknown>) => void
-}
+export type LogTails = ReturnType<typeof createLogTails>
 
 type LogTail = {
   readonly attempt: string
@@ -29,7 +22,7 @@ const readTimeoutMs = 500
 const readEveryMs = 10_000
 
 /** @param onRead called when the lines of a run have been read */
-export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clock, onRead: () => void): LogTails {
+export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clock, onRead: () => void) {
   const known = new Map<string, LogTail>()
 
   /** If the read times out, the reason is published without the lines first, and again when they arrive. */
@@ -45,7 +38,11 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
   }
 
   return {
-    of(unit, invocationId, attempt) {
+    /**
+     * The last lines of a run; `undefined` while they are being read, for at most half a second.
+     * @param attempt changes with the unit's text and with each order, which invalidates the cached lines
+     */
+    of(unit: string, invocationId: string, attempt: string): readonly string[] | undefined {
       const before = known.get(unit)
       const nowMs = clock.monotonicMs()
       const isRecent = before?.lines !== undefined && before.attempt === attempt && nowMs - before.atMs < readEveryMs
@@ -58,7 +55,8 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
       })
       return undefined
     },
-    keepOnly(all) {
+    /** Drops the cached lines of all other units. */
+    keepOnly(all: ReadonlyMap<string, unknown>): void {
       for (const unit of known.keys()) if (!all.has(unit)) known.delete(unit)
     },
   }

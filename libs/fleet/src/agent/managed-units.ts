@@ -1,19 +1,13 @@
 /** Holds the state machine (`unit-fsm.ts`) of every unit that the agent knows, and summarises it for the publisher. */
+
 import type { UnitReason, UnitReport } from '@cluster/fleet-api'
 import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, next, type UnitEvent } from './unit-fsm.ts'
 
 /** The states of all units of this machine, by unit name. */
-export type ManagedUnits = {
-  /** Returns `initialUnit` for an unknown name. */
-  readonly get: (unit: string) => ManagedUnit
-  /** Applies an event and returns the new state. */
-  readonly dispatch: (unit: string, event: UnitEvent) => ManagedUnit
-  /** A copy of all entries, so the caller may dispatch while it iterates. */
-  readonly entries: () => readonly (readonly [unit: string, state: ManagedUnit])[]
-}
+export type ManagedUnits = ReturnType<typeof createManagedUnits>
 
 /** @param takenOrders by unit, the ID of the last order that an earlier fleetd process carried out */
-export function createManagedUnits(takenOrders: Readonly<Record<string, string>>): ManagedUnits {
+export function createManagedUnits(takenOrders: Readonly<Record<string, string>>) {
   const units = new Map<string, ManagedUnit>()
   const get = (unit: string): ManagedUnit => units.get(unit) ?? initialUnit
   const dispatch = (unit: string, event: UnitEvent): ManagedUnit => {
@@ -23,7 +17,14 @@ export function createManagedUnits(takenOrders: Readonly<Record<string, string>>
     return state
   }
   for (const [unit, order] of Object.entries(takenOrders)) dispatch(unit, { type: 'order-inherited', order })
-  return { get, dispatch, entries: () => [...units] }
+  return {
+    /** Returns `initialUnit` for an unknown name. */
+    get,
+    /** Applies an event and returns the new state. */
+    dispatch,
+    /** A copy of all entries, so the caller may dispatch while it iterates. */
+    entries: (): readonly (readonly [unit: string, state: ManagedUnit])[] => [...units],
+  }
 }
 
 const isInitial = ({ lifecycle, activity, startJob, ...rest }: ManagedUnit): boolean =>

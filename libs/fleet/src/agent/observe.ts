@@ -1,12 +1,17 @@
 /** The first phase of a round: turns what systemd and the registry show into events for each unit's state machine. */
+
 import type { Random } from '@cluster/prelude'
-import type { UnitRuntime } from '@cluster/unit-manager'
+import type { TargetUnit } from '@cluster/scheduler'
+import { isUp, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { isTimelyOrder } from '../registry/stored-value.ts'
 import type { Checkpoint } from './checkpoint.ts'
+import type { Claims } from './claims.ts'
 import { type MachineBoot, staysEnded } from './ended-runs.ts'
 import type { ManagedUnits } from './managed-units.ts'
+import type { DueOrder } from './round-plan.ts'
 import { adoptedLifecycle, mayBelongHere } from './target.ts'
-import { wasRefused } from './unit-dependencies.ts'
+import { requiredUnits, wasRefused } from './unit-dependencies.ts'
 
 export type ObserveInput = {
   readonly runtimes: ReadonlyMap<string, UnitRuntime>
@@ -34,12 +39,8 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
     if (wasRefused(name, runtime)) {
-      managed.dispatch(name, {
-        type: 'start-job-refused',
-        target: targetKeyOf(view, name),
-        nowMs,
-        jitter: random.next(),
-      })
+      const target = targetKeyOf(view, name)
+      managed.dispatch(name, { type: 'start-job-refused', target, nowMs, jitter: random.next() })
     } else managed.dispatch(name, { type: 'start-job-ended' })
   }
   let wasFailureCleared = false
@@ -61,4 +62,71 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
 export function targetKeyOf({ units }: ClusterView, unit: string): string {
   const { hash, targetState } = units.get(unit) ?? {}
   return `${hash} ${targetState}`
+}
+
+/**
+ * Marks the `AtMostOne=true` units that were stopped because their permit expired, and the units that depend on them, as
+ * interrupted, so that the planner starts them again.
+ */
+export function observeInterruptions(
+  managed: ManagedUnits,
+  runtimes: ReadonlyMap<string, UnitRuntime>,
+  { units }: ClusterView,
+  claimOf: Claims['of'],
+): void {
+  const interrupt = (unit: string): void => {
+    const runtime = runtimes.get(unit)
+    if (runtime === undefined || isUp(runtime) || units.get(unit)?.ended !== undefined) return
+    managed.dispatch(unit, { type: 'interrupted' })
+  }
+  for (const [unit, runtime] of runtimes) {
+    if (runtime.atMostOne === undefined) continue
+    const isInterrupted = runtime.atMostOne.wasInterrupted && !isUp(runtime)
+    if (isInterrupted) interrupt(unit)
+    const wasResumed = managed.get(unit).isResumed
+    const isResumed = isInterrupted && claimOf(unit).kind === 'held'
+    managed.dispatch(unit, { type: 'permit-checked', isResumed })
+    // Dependents are restarted only once: one of them may be down for a reason of its own.
+    if (wasResumed || !isResumed) continue
+    const down = new Set([unit])
+    for (const name of down) {
+      interrupt(name)
+      for (const other of runtimes.keys())
+        if (requiredUnits(other, units.get(other)?.options ?? []).includes(name)) down.add(other)
+    }
+  }
+}
+
+/**
+ * For each unit, the latest order that the agent has not taken yet. The unit's state keeps it, because the order's key
+ * may expire while the start is held.
+ *
+ * @param wanted units that this machine should have
+ * @param nowMs wall-clock time
+ */
+export function dueOrders(
+  managed: ManagedUnits,
+  wanted: readonly TargetUnit[],
+  view: ClusterView,
+  ownId: string,
+  nowMs: number,
+): readonly DueOrder[] {
+  const due = new Map<string, DueOrder>()
+  for (const { name, targetState } of wanted) {
+    // A unit that has moved here must not repeat an order that its previous machine carried out.
+    const inherited = view.units.get(name)?.ended?.order
+    if (inherited !== undefined) managed.dispatch(name, { type: 'order-inherited', order: inherited })
+    if (targetState !== 'loaded' && targetState !== 'launched') continue
+    const { dueOrder, takenOrder = '' } = managed.get(name)
+    const stored = view.orders
+      .get(name)
+      ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isTimelyOrder(id, nowMs))
+    const order = stored === undefined ? dueOrder : { ...stored, unit: name }
+    if (order !== undefined && order.id > takenOrder) due.set(name, order)
+  }
+  for (const [name, { dueOrder }] of managed.entries()) {
+    if (dueOrder !== undefined && !due.has(name)) managed.dispatch(name, { type: 'order-due', order: undefined })
+  }
+  for (const [name, order] of due) managed.dispatch(name, { type: 'order-due', order })
+  return [...due.values()]
 }

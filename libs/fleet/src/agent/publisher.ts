@@ -2,15 +2,12 @@
  * The publisher writes the states of this machine's units to the registry. Each round compares them with the last
  * published ones and writes only the difference.
  */
-import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import type { UnitManager } from '@cluster/unit-manager'
-import type { FleetEvents } from '../events.ts'
+
+import { createTrigger } from '@cluster/prelude'
+import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
-import type { AgentWrites } from '../registry/agent-writes.ts'
 import { type EndedRun, encodeEndedRun } from '../registry/codec.ts'
-import type { MachineBoot } from './ended-runs.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
@@ -23,30 +20,7 @@ import {
   refreshAfterMs,
   stopDelayMs,
 } from './publication-plan.ts'
-import type { RegistrationStatus } from './registration.ts'
 import { createReporter } from './reporter.ts'
-import type { RuntimeCache } from './runtime-cache.ts'
-
-export type Publisher = {
-  readonly run: (signal: AbortSignal) => Promise<void>
-  /** Triggers a round now. */
-  readonly notify: () => void
-  /** Deletes all states and heartbeats that this machine has published. */
-  readonly withdraw: (signal: AbortSignal) => Promise<void>
-}
-
-export type PublisherOptions = {
-  readonly here: MachineBoot
-  readonly registrationStatus: () => RegistrationStatus
-  readonly registry: AgentWrites
-  readonly observed: ObservedCluster
-  readonly units: Pick<UnitManager, 'lastLines'>
-  readonly runtimeCache: RuntimeCache
-  readonly summaries: () => ReadonlyMap<string, UnitSummary>
-  readonly events: FleetEvents
-  readonly clock: Clock
-  readonly random: Random
-}
 
 /** The same concurrency as fleet's unit state publisher. */
 const writesAtOnce = 5
@@ -57,10 +31,9 @@ const retryAfterMs = 1000
  */
 const stateTtlSeconds = 120
 
-export function createPublisher(options: PublisherOptions): Publisher {
-  const { here, registrationStatus, registry, observed, units, runtimeCache, summaries, events, clock, random } =
-    options
-  const { machine } = here
+export function createPublisher(context: ControllerContext, summaries: () => ReadonlyMap<string, UnitSummary>) {
+  const { here, registration, observed, units, runtimeCache, events, clock, random } = context
+  const [{ machine }, registry] = [here, context.registry.agent]
   const trigger = createTrigger(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const report = createReporter(here, createLogTails(units, clock, trigger.notify))
@@ -88,68 +61,57 @@ export function createPublisher(options: PublisherOptions): Publisher {
       if (view.states.get(meaning.unit)?.has(machine) === true) continue
       const last = published.get(meaning.unit)
       if (last === undefined) continue
-      const { state: _gone, ...rest } = last
-      published.set(meaning.unit, rest)
+      published.set(meaning.unit, { ...last, state: undefined })
       trigger.notify()
     }
   })
 
-  const execute = async (task: PublicationTask, signal: AbortSignal): Promise<void> => {
+  /** Makes one write, and returns the change to what is published of the unit. */
+  const execute = async (
+    task: PublicationTask,
+    last: Published,
+    signal: AbortSignal,
+  ): Promise<Published | undefined> => {
     const { unit } = task
-    const last = published.get(unit) ?? {}
     const nowMs = clock.monotonicMs()
     switch (task.kind) {
       case 'put-state': {
         await registry.publishState(unit, task.state, stateTtlSeconds, signal)
         const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)
-        published.set(unit, {
-          ...last,
-          state: { value: task.state, atMs: nowMs },
-          ...(isChange ? { busyUntilMs: afterChange(last, nowMs) } : {}),
-        })
-        return
+        return { state: { value: task.state, atMs: nowMs }, ...(isChange && { busyUntilMs: afterChange(last, nowMs) }) }
       }
       case 'refresh-state':
         await registry.refreshState(unit, task.state, stateTtlSeconds, signal)
-        published.set(unit, { ...last, state: { value: task.state, atMs: nowMs } })
-        return
-      case 'remove-state': {
+        return { state: { value: task.state, atMs: nowMs } }
+      case 'remove-state':
         await registry.removeState(unit, machine, signal)
-        const { state: _gone, ...rest } = last
-        published.set(unit, rest)
-        return
-      }
-      case 'start-heartbeat':
+        return { state: undefined }
+      case 'start-heartbeat': {
         // A heartbeat of a unit that is being destroyed would bring its directory back (docs/rules/fleet.md trap 42).
-        if (observed.view()?.units.has(unit) !== true) return
-        // The heartbeat of a unit that has moved away belongs to its new machine.
-        if ((observed.view()?.units.get(unit)?.machine ?? machine) !== machine) return
-        await registry.startHeartbeat(unit, machine, stateTtlSeconds, signal)
-        published.set(unit, { ...last, heartbeatAtMs: nowMs })
-        return
+        // That of a unit that has moved away belongs to its new machine.
+        const stored = observed.view()?.units.get(unit)
+        if (stored === undefined || (stored.machine ?? machine) !== machine) return undefined
+        await registry.keys.heartbeat(unit).put(machine, { ttlSeconds: stateTtlSeconds, signal })
+        return { heartbeatAtMs: nowMs }
+      }
       case 'refresh-heartbeat': {
-        const refreshed = await registry.refreshHeartbeat(unit, machine, stateTtlSeconds, signal)
-        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = last
-        published.set(unit, refreshed.ok ? { ...rest, heartbeatAtMs: nowMs } : rest)
+        // A refresh fails if the key is gone, so it never recreates the keys of a destroyed unit.
+        const refreshed = await registry.keys.heartbeat(unit).refresh(machine, stateTtlSeconds, signal)
         if (!refreshed.ok) trigger.notify()
-        return
+        return { heartbeatAtMs: refreshed.ok ? nowMs : undefined, stoppedAtMs: undefined }
       }
       case 'note-stop':
-        published.set(unit, { ...last, stoppedAtMs: nowMs })
-        return
-      case 'stop-heartbeat': {
+        return { stoppedAtMs: nowMs }
+      case 'stop-heartbeat':
         await registry.stopHeartbeat(unit, machine, signal)
-        const { heartbeatAtMs: _gone, stoppedAtMs: _over, ...rest } = last
-        published.set(unit, rest)
-        return
-      }
+        return { heartbeatAtMs: undefined, stoppedAtMs: undefined }
       default:
-        task satisfies never
+        return task satisfies never
     }
   }
 
   const keepEnd = async (unit: string, end: EndedRun | undefined, signal: AbortSignal): Promise<void> => {
-    await registry.keepEnd(unit, end, signal)
+    await registry.keys.ended(unit).set(end, { signal })
     writtenEnds.set(unit, textOfEnd(end))
     const last = published.get(unit) ?? {}
     published.set(unit, { ...last, busyUntilMs: afterChange(last, clock.monotonicMs()) })
@@ -157,7 +119,7 @@ export function createPublisher(options: PublisherOptions): Publisher {
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
-    if (view === undefined || registrationStatus() !== 'registered') return retryAfterMs
+    if (view === undefined || registration.registrationStatus() !== 'registered') return retryAfterMs
     // Read before systemd's state, so that an order is never reported as taken ahead of its job.
     const all = summaries()
     const runtimes = await runtimeCache.list()
@@ -175,7 +137,11 @@ export function createPublisher(options: PublisherOptions): Publisher {
     }
     await forEachLimited([...plan], writesAtOnce, ([unit, tasks]) =>
       attempt(unit, async () => {
-        for (const task of tasks) await execute(task, signal)
+        for (const task of tasks) {
+          const last = published.get(unit) ?? {}
+          const change = await execute(task, last, signal)
+          if (change !== undefined) published.set(unit, { ...last, ...change })
+        }
       }),
     )
     const changedEnds = [...ends].filter(
@@ -193,9 +159,12 @@ export function createPublisher(options: PublisherOptions): Publisher {
   }
 
   return {
+    /** Triggers a round now. */
     notify: trigger.notify,
-    run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
-    async withdraw(signal) {
+    run: (signal: AbortSignal): Promise<void> =>
+      runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
+    /** Deletes all states and heartbeats that this machine has published. */
+    async withdraw(signal: AbortSignal): Promise<void> {
       await forEachLimited([...published], writesAtOnce, async ([unit, last]) => {
         if (last.heartbeatAtMs !== undefined) await registry.stopHeartbeat(unit, machine, signal)
         if (last.state !== undefined) await registry.removeState(unit, machine, signal)

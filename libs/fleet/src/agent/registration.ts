@@ -2,7 +2,8 @@
  * Keeps this machine registered: writes its key with a TTL, and renews it with heartbeats. Most controllers start only
  * after the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
-import type { KvEntry, Revision } from '@cluster/kv'
+
+import type { KvEntry, Precondition, Revision } from '@cluster/kv'
 import { type Clock, createTrigger, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
@@ -24,23 +25,7 @@ export type RegistrationStatus = 'joining' | 'registered' | 'displaced'
  */
 export const restartSeconds = 20
 
-export type Registration = {
-  /** Registers and sends heartbeats until the signal fires. The key is then left to expire; see `deregister`. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-  /** Resolves to `true` once the machine is registered, or to `false` if the signal fires first. */
-  readonly registered: (signal: AbortSignal) => Promise<boolean>
-  /** Whether the machine is certainly registered now: the last successful heartbeat is younger than the TTL. */
-  readonly isCurrent: () => boolean
-  readonly registrationStatus: () => RegistrationStatus
-  /** The error of the last heartbeat; `undefined` if it succeeded. */
-  readonly lastError: () => unknown
-  /** Writes the key now, because the machine's metadata or address has changed. */
-  readonly refresh: () => void
-  /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
-  readonly extendTtl: (seconds: number, signal: AbortSignal) => Promise<void>
-  /** Deletes the key, so that the engine need not wait for it to expire. */
-  readonly deregister: (signal: AbortSignal) => Promise<void>
-}
+export type Registration = ReturnType<typeof createRegistration>
 
 export type RegistrationOptions = {
   readonly registry: Pick<Registry, 'agent' | 'readMachine'>
@@ -55,7 +40,7 @@ export type RegistrationOptions = {
   readonly random: Random
 }
 
-export function createRegistration(options: RegistrationOptions): Registration {
+export function createRegistration(options: RegistrationOptions) {
   const { registry, machine, ttlSeconds, checkpointer, observed, health, events, clock, random } = options
   const { agent } = registry
   const ttlMs = ttlSeconds * 1000
@@ -70,7 +55,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
   let expiredMs = 0
   let isDisplaced = false
   let lastError: unknown
-  let onRegistered: (() => void)[] = []
+  const onRegistered: (() => void)[] = []
 
   observed.onChange(({ keys }) => {
     const isOwn = keys.some((meaning) => meaning.kind === 'machine' && meaning.machine === ownId)
@@ -89,9 +74,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
     if (how !== 'refresh') observed.wrote(revision)
     if (how !== 'refresh' && how !== 'beat') events.registered({ machine: ownId, how })
     isRegistered = true
-    const waiting = onRegistered
-    onRegistered = []
-    for (const resolve of waiting) resolve()
+    for (const resolve of onRegistered.splice(0)) resolve()
   }
 
   /**
@@ -108,6 +91,7 @@ export function createRegistration(options: RegistrationOptions): Registration {
   const heartbeat = async (signal: AbortSignal): Promise<void> => {
     const self = machine()
     const askedMs = clock.monotonicMs()
+    const write = (onlyIf: Precondition) => agent.writeMachine(self, ttlSeconds, onlyIf, signal)
     try {
       if (isRegistered) {
         // If the watch has been silent for a while, send a normal write instead of a refresh. Its event shows whether
@@ -115,24 +99,21 @@ export function createRegistration(options: RegistrationOptions): Registration {
         const hearsOthers = askedMs - observed.heardAtMs() < ttlMs / 2
         const refreshed = hearsOthers ? await agent.refreshMachine(self, ttlSeconds, signal) : undefined
         if (refreshed?.ok === true) return hold(refreshed.value, askedMs, 'refresh')
-        const written = await agent
-          .writeMachine(self, ttlSeconds, { kind: 'present' }, signal)
-          .catch((error: unknown) => {
-            if (!isClusterError(error, 'kv/refused')) throw error
-            // A store over its quota refuses writes, but still accepts a TTL refresh.
-            events.heartbeatFailed(error)
-            return agent.refreshMachine(self, ttlSeconds, signal)
-          })
+        const written = await write({ kind: 'present' }).catch((error: unknown) => {
+          if (!isClusterError(error, 'kv/refused')) throw error
+          // A store over its quota refuses writes, but still accepts a TTL refresh.
+          events.heartbeatFailed(error)
+          return agent.refreshMachine(self, ttlSeconds, signal)
+        })
         if (written.ok) return hold(written.value, askedMs, 'beat')
       }
       // The machine is not registered yet, or its key has expired or was deleted.
-      const created = await agent.writeMachine(self, ttlSeconds, { kind: 'absent' }, signal)
+      const created = await write({ kind: 'absent' })
       if (created.ok) return hold(created.value, askedMs, isRegistered ? 'again' : 'new')
       health.succeeded()
       const found = created.error.found ?? (await registry.readMachine(ownId, signal))
       if (found !== undefined && isOurs(found)) {
-        const asFound = { kind: 'revision', revision: found.revision } as const
-        const resumed = await agent.writeMachine(self, ttlSeconds, asFound, signal)
+        const resumed = await write({ kind: 'revision', revision: found.revision })
         if (resumed.ok) return hold(resumed.value, askedMs, isRegistered ? 'again' : 'resumed')
       }
       refuse(found)
@@ -160,7 +141,8 @@ export function createRegistration(options: RegistrationOptions): Registration {
   const isCurrent = (): boolean => isRegistered && refusedSinceMs === undefined && clock.monotonicMs() < currentUntilMs
 
   return {
-    async run(signal) {
+    /** Registers and sends heartbeats until the signal fires. The key is then left to expire; see `deregister`. */
+    async run(signal: AbortSignal): Promise<void> {
       let failures = 0
       while (!signal.aborted) {
         let waitMs: number
@@ -180,7 +162,8 @@ export function createRegistration(options: RegistrationOptions): Registration {
         await trigger.wait(waitMs, signal)
       }
     },
-    registered(signal) {
+    /** Resolves to `true` once the machine is registered, or to `false` if the signal fires first. */
+    registered(signal: AbortSignal): Promise<boolean> {
       if (isRegistered) return Promise.resolve(true)
       return new Promise((resolve) => {
         onRegistered.push(() => resolve(true))
@@ -188,16 +171,21 @@ export function createRegistration(options: RegistrationOptions): Registration {
         if (signal.aborted) resolve(false)
       })
     },
-    registrationStatus: () => (isDisplaced ? 'displaced' : isRegistered ? 'registered' : 'joining'),
+    registrationStatus: (): RegistrationStatus => (isDisplaced ? 'displaced' : isRegistered ? 'registered' : 'joining'),
+    /** Whether the machine is certainly registered now: the last successful heartbeat is younger than the TTL. */
     isCurrent,
-    lastError: () => lastError,
+    /** The error of the last heartbeat; `undefined` if it succeeded. */
+    lastError: (): unknown => lastError,
+    /** Writes the key now, because the machine's metadata or address has changed. */
     refresh: trigger.notify,
-    async extendTtl(seconds, signal) {
+    /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
+    async extendTtl(seconds: number, signal: AbortSignal): Promise<void> {
       if (!isCurrent()) return
       const written = await agent.writeMachine(machine(), Math.max(seconds, ttlSeconds), { kind: 'present' }, signal)
       if (written.ok) checkpointer.update({ presenceRevision: written.value })
     },
-    deregister: (signal) => agent.removeMachine(ownId, signal),
+    /** Deletes the key, so that the engine need not wait for it to expire. */
+    deregister: (signal: AbortSignal) => agent.keys.machine(ownId).delete({ signal }),
   }
 }
 

@@ -1,5 +1,6 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start verdict. */
-import type { UnitReason } from '@cluster/fleet-api'
+
+import type { UnitReason, UnitReport, UnitStart } from '@cluster/fleet-api'
 import { diagnose, type UnitRuntime, withContainerError } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { EndedRun, UnitState } from '../registry/codec.ts'
@@ -8,7 +9,6 @@ import { failedRuns } from './failed-runs.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { PublicationInput } from './publication-plan.ts'
-import { stateOf, withStart } from './report.ts'
 import { checkStart, type StartCheck } from './start-check.ts'
 import { mayBelongHere } from './target.ts'
 
@@ -20,26 +20,14 @@ export type MachineReport = Pick<PublicationInput, 'states' | 'undecided' | 'lau
   readonly changesAtMs: number
 }
 
-/** Makes the report. It remembers failed runs and start checks from one call to the next. */
-export type Reporter = (
-  view: ClusterView,
-  runtimes: ReadonlyMap<string, UnitRuntime>,
-  summaries: ReadonlyMap<string, UnitSummary>,
-  nowMs: number,
-) => MachineReport
-
-export function createReporter(here: MachineBoot, logTails: LogTails): Reporter {
+/** Returns the function that makes the report. It remembers failed runs and start checks from one call to the next. */
+export function createReporter(here: MachineBoot, logTails: LogTails) {
   const { machine } = here
   let failed: ReadonlyMap<string, UnitRuntime> = new Map()
   let startChecks: ReadonlyMap<string, StartCheck> = new Map()
 
   /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
-  const diagnosisOf = (
-    unit: string,
-    runtime: UnitRuntime,
-    text: string,
-    order: string | undefined,
-  ): { readonly reason?: UnitReason } | undefined => {
+  const diagnosisOf = (unit: string, runtime: UnitRuntime, text: string, order?: string): Diagnosis | undefined => {
     const reason = diagnose(unit, text, runtime)
     if (reason === undefined) return {}
     const { invocationId, activeState, exit, wasStopped } = runtime
@@ -50,7 +38,35 @@ export function createReporter(here: MachineBoot, logTails: LogTails): Reporter 
     return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
   }
 
-  return (view, runtimes, summaries, nowMs) => {
+  /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */
+  const stateOf = (
+    runtime: UnitRuntime | undefined,
+    summary: UnitSummary | undefined,
+    diagnosis: Pick<UnitReport, 'reason' | 'hasEnded'>,
+    nowMs: number,
+  ): UnitState | undefined => {
+    const { problem, order, pendingUntilMs = 0 } = summary ?? {}
+    const hash = runtime === undefined ? problem && summary?.hash : runtime.hash
+    if (hash === undefined) return undefined
+    const { loadState, activeState, subState } = runtime ?? notLoaded
+    const isPending = nowMs < pendingUntilMs
+    const job = isPending ? ({ kind: 'start', result: 'running' } as const) : (problem?.job ?? runtime?.job)
+    const report: UnitReport = {
+      invocation: runtime?.invocationId,
+      job: job && { kind: job.kind, result: job.result },
+      order,
+      hasEnded: diagnosis.hasEnded,
+      reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
+    }
+    return { loadState, activeState, subState, machine, hash, report }
+  }
+
+  return (
+    view: ClusterView,
+    runtimes: ReadonlyMap<string, UnitRuntime>,
+    summaries: ReadonlyMap<string, UnitSummary>,
+    nowMs: number,
+  ): MachineReport => {
     logTails.keepOnly(runtimes)
     failed = failedRuns(failed, runtimes)
     const states = new Map<string, UnitState>()
@@ -78,19 +94,12 @@ export function createReporter(here: MachineBoot, logTails: LogTails): Reporter 
       if (end !== 'as-is') ends.set(unit, end)
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
-      const state = stateOf({ machine, runtime, summary, diagnosis: reason, hasEnded, nowMs })
+      const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined }, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
       const isTargetLaunched = stored?.targetState === 'launched' && mayBelongHere(stored, machine)
-      const check = checkStart(lastCheck, {
-        state,
-        options,
-        isTargetLaunched,
-        launchedHash,
-        startId,
-        hasStepFailed,
-        nowMs,
-      })
+      const startInput = { state, options, isTargetLaunched, launchedHash, startId, hasStepFailed, nowMs }
+      const check = checkStart(lastCheck, startInput)
       if (check !== undefined) checks.set(unit, check)
       states.set(unit, check === undefined ? state : withStart(state, check.start))
     }
@@ -102,3 +111,14 @@ export function createReporter(here: MachineBoot, logTails: LogTails): Reporter 
     return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
   }
 }
+
+type Diagnosis = { readonly reason?: UnitReason }
+
+/** Adds the verdict on the latest start. Its reason is left out while the report has one, to keep the value small. */
+const withStart = (state: UnitState, start: UnitStart): UnitState => ({
+  ...state,
+  report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },
+})
+
+/** The systemd states that are reported for a unit that could not be loaded. */
+const notLoaded = { loadState: 'error', activeState: 'inactive', subState: 'dead' } as const

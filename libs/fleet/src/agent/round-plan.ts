@@ -2,7 +2,9 @@
  * Plans the agent's steps for one round: merges the scheduler's tasks with due orders, and holds back the starts that
  * must wait. Pure.
  */
+
 import type { UnitOrder, UnitReason } from '@cluster/fleet-api'
+import { SetMultimap } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredBy } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
@@ -57,10 +59,8 @@ export function planRound(input: RoundInput): RoundPlan {
       const next = along.find((name) => coming.has(name))
       if (late !== undefined && machine !== undefined) held.set(unit, stillElsewhere(unit, late, machine))
       else if (next !== undefined && input.mayWait(unit)) {
-        held.set(unit, {
-          kind: awaitsFollower,
-          text: `waits a moment for ${next}, which it starts and which follows it here`,
-        })
+        const text = `waits a moment for ${next}, which it starts and which follows it here`
+        held.set(unit, { kind: awaitsFollower, text })
       }
     }
   }
@@ -68,9 +68,8 @@ export function planRound(input: RoundInput): RoundPlan {
   steps = steps.filter((step) => !(isStart(step) && held.has(step.unit)))
   // systemd refuses to start a socket whose service is already running. Stop the service first; it is started again
   // after the socket.
-  for (const { unit } of steps.filter(
-    (step) => isStart(step) && !(step.kind === 'start' && isUp(runtimes, step.unit)),
-  )) {
+  const starts = steps.filter((step) => step.kind === 'restart' || (isStart(step) && !isUp(runtimes, step.unit)))
+  for (const { unit } of starts) {
     const service = unit.endsWith('.socket') ? triggeredBy(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
     if (service === undefined || runtime === undefined || hasEnded(runtime.activeState)) continue
@@ -80,17 +79,12 @@ export function planRound(input: RoundInput): RoundPlan {
       steps = steps.filter((step) => !(isStart(step) && step.unit === unit))
       continue
     }
-    held.set(unit, {
-      kind: 'service-runs',
-      text: `${service} runs without it, and has to end before ${unit} can start`,
-      about: service,
-    })
+    const text = `${service} runs without it, and has to end before ${unit} can start`
+    held.set(unit, { kind: 'service-runs', text, about: service })
     const isLeaving = steps.some((step) => step.unit === service && (step.kind === 'unload' || step.kind === 'stop'))
-    const isStopping = isLeaving || runtime.activeState === 'deactivating'
-    const stop: readonly Step[] = isStopping
-      ? []
-      : [{ kind: 'stop', unit: service, reason: `${unit} has to listen before its service runs` }]
-    steps = [...steps.filter((step) => !(isStart(step) && (step.unit === unit || step.unit === service))), ...stop]
+    steps = steps.filter((step) => !(isStart(step) && (step.unit === unit || step.unit === service)))
+    if (isLeaving || runtime.activeState === 'deactivating') continue
+    steps = [...steps, { kind: 'stop', unit: service, reason: `${unit} has to listen before its service runs` }]
   }
   return { steps, held }
 }
@@ -178,17 +172,15 @@ function followersOf({ view, wanted, ownId }: RoundInput): ReadonlySet<string> {
 
 /** Returns a function from a unit to the set of units that systemd starts with it, including the unit itself. */
 function startedAlong({ units }: ClusterView, here: readonly string[]): (unit: string) => ReadonlySet<string> {
-  const enabledFor = new Map<string, string[]>()
+  const enabledFor = new SetMultimap<string, string>()
   for (const name of here) {
-    for (const puller of installTargetsOf(name, units.get(name)?.options ?? [])) {
-      enabledFor.set(puller, [...(enabledFor.get(puller) ?? []), name])
-    }
+    for (const puller of installTargetsOf(name, units.get(name)?.options ?? [])) enabledFor.add(puller, name)
   }
   return (unit) => {
     const found = new Set([unit])
     for (const name of found) {
       for (const other of pulledInUnits(name, units.get(name)?.options ?? [])) found.add(other)
-      for (const other of enabledFor.get(name) ?? []) found.add(other)
+      for (const other of enabledFor.get(name)) found.add(other)
     }
     return found
   }

@@ -2,52 +2,35 @@
  * Caches systemd's list of unit states for the agent and the publisher. systemd is queried again only after a possible
  * change, so that an idle machine uses almost no CPU.
  */
+
 import type { Clock } from '@cluster/prelude'
 import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
 
-export type RuntimeCache = {
-  /**
-   * The unit states, never older than the last call of `invalidate`. Returns the same map while the cache is valid.
-   * @throws SystemdError as `UnitManager.list`
-   */
-  readonly list: () => Promise<ReadonlyMap<string, UnitRuntime>>
-  /** Call this after every request to systemd and every signal from it. */
-  readonly invalidate: () => void
-}
+export type RuntimeCache = ReturnType<typeof createRuntimeCache>
 
 /** @param maxAgeMs the cache expires after this time even without `invalidate` */
-export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Clock, maxAgeMs: number): RuntimeCache {
-  let changes = 0
-  let cached: { readonly changes: number; readonly atMs: number; readonly runtimes: ReadonlyMap<string, UnitRuntime> } =
-    {
-      changes: -1,
-      atMs: 0,
-      runtimes: new Map(),
-    }
-  let inFlight: { readonly changes: number; readonly answer: Promise<ReadonlyMap<string, UnitRuntime>> } | undefined
-
-  const refetch = async (): Promise<ReadonlyMap<string, UnitRuntime>> => {
-    const asOf = changes
-    const atMs = clock.monotonicMs()
-    const runtimes = await units.list()
-    if (asOf > cached.changes || atMs > cached.atMs) cached = { changes: asOf, atMs, runtimes }
-    return runtimes
-  }
+export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Clock, maxAgeMs: number) {
+  /** The latest query, which may still be in flight. */
+  let cached: { readonly atMs: number; readonly runtimes: ReturnType<UnitManager['list']> } | undefined
 
   return {
-    async list() {
-      if (cached.changes === changes && clock.monotonicMs() - cached.atMs < maxAgeMs) return cached.runtimes
-      // A query that began before the last invalidation may miss the change, so it is not shared.
-      if (inFlight?.changes !== changes) inFlight = { changes, answer: refetch() }
-      const mine = inFlight
-      try {
-        return await mine.answer
-      } finally {
-        if (inFlight === mine) inFlight = undefined
-      }
+    /**
+     * The unit states, never older than the last call of `invalidate`. Returns the same map while the cache is valid.
+     *
+     * @throws SystemdError as `UnitManager.list`
+     */
+    async list(): Promise<ReadonlyMap<string, UnitRuntime>> {
+      const nowMs = clock.monotonicMs()
+      if (cached === undefined || nowMs - cached.atMs >= maxAgeMs) cached = { atMs: nowMs, runtimes: units.list() }
+      const query = cached
+      return await query.runtimes.catch((error: unknown) => {
+        if (cached === query) cached = undefined
+        throw error
+      })
     },
-    invalidate() {
-      changes += 1
+    /** Call this after every request to systemd and every signal from it. A query in flight may miss the change. */
+    invalidate(): void {
+      cached = undefined
     },
   }
 }

@@ -2,35 +2,22 @@
  * The last phase of a round: skips steps that are in back-off, writes the checkpoint, executes the rest, and feeds the
  * results into each unit's state machine.
  */
+
 import type { Clock, Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
-import { diagnoseError, type UnitManager } from '@cluster/unit-manager'
+import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
-import type { FleetEvents } from '../events.ts'
+import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type BackOff, backOffAfterFailure, remainingMs } from './back-off.ts'
-import type { Checkpointer } from './checkpoint.ts'
+import { type BackOff, backOffAfterFailure, remainingMs, retryDelaysOf } from './back-off.ts'
 import { executeSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { targetKeyOf } from './observe.ts'
-import { retryDelaysOf } from './retry-delays.ts'
 import { isStart, type Step } from './round-plan.ts'
-import type { RuntimeCache } from './runtime-cache.ts'
 import { backOffKeyOf, type UnitEvent } from './unit-fsm.ts'
 
-/** Runs the steps of one round. Resolves to the time until the earliest retry, or `Infinity` if there is none. */
-export type StepRunner = (
-  steps: readonly Step[],
-  view: ClusterView,
-  targets: ReadonlyMap<string, TargetUnit>,
-) => Promise<number>
-
-export type StepRunnerOptions = {
-  readonly units: UnitManager
+export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache' | 'checkpointer' | 'events'> & {
   readonly managed: ManagedUnits
-  readonly runtimeCache: RuntimeCache
-  readonly checkpointer: Checkpointer
-  readonly events: FleetEvents
   /** Called after every step, because the state to publish may have changed. */
   readonly onActed: () => void
   /** Called when an unload has ended that outlasted its round. */
@@ -42,7 +29,8 @@ export type StepRunnerOptions = {
 /** Pairs of a unit name and a hash or an order ID. */
 type ByUnit = readonly (readonly [unit: string, value: string])[]
 
-export function createStepRunner(options: StepRunnerOptions): StepRunner {
+/** Returns the function that runs a round's steps. It resolves to the time until the earliest retry, or `Infinity`. */
+export function createStepRunner(options: StepRunnerOptions) {
   const { units, managed, runtimeCache, checkpointer, events, onActed, onSlowUnloadEnded, clock, random } = options
   let jobIds = 0
   let isReloadPending = true
@@ -75,7 +63,7 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
   }
 
-  return async (steps, view, targets) => {
+  return async (steps: readonly Step[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysOf(steps, {
       remainingMs: (step) =>
@@ -102,10 +90,7 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
       content: (unit) => view.units.get(unit),
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
-        else {
-          const { unit } = step
-          managed.dispatch(unit, doneEvent(step, targets.get(unit), view.units.get(unit)?.hash, ++jobIds))
-        }
+        else managed.dispatch(step.unit, doneEvent(step, targets.get(step.unit), view, ++jobIds))
         runtimeCache.invalidate()
         events.agentTask(step)
         onActed()
@@ -137,13 +122,9 @@ export function createStepRunner(options: StepRunnerOptions): StepRunner {
   }
 }
 
-/** @param hash hash of the unit's text in the registry */
-function doneEvent(
-  { kind, order }: Step,
-  target: TargetUnit | undefined,
-  hash: string | undefined,
-  jobId: number,
-): UnitEvent {
+function doneEvent(step: Step, target: TargetUnit | undefined, view: ClusterView, jobId: number): UnitEvent {
+  const { kind, order } = step
+  const hash = view.units.get(step.unit)?.hash
   const launchedHash = target?.targetState === 'launched' ? target.hash : undefined
   return match(kind)
     .returnType<UnitEvent>()

@@ -2,21 +2,13 @@
  * Implements `drain_on_stop`: stops and unloads every unit of this machine when fleetd exits. systemd orders the stops,
  * as in a shutdown. This is not `fleetctl drain`, where the engine moves units away while the machine keeps running.
  */
-import type { Clock } from '@cluster/prelude'
-import type { UnitManager } from '@cluster/unit-manager'
-import type { FleetEvents } from '../events.ts'
+import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-
-export type StopAllOptions = {
-  readonly units: Pick<UnitManager, 'list' | 'unload'>
-  readonly events: Pick<FleetEvents, 'agentTask' | 'agentFailed'>
-  readonly clock: Clock
-}
 
 const stopsAtOnce = 8
 
 /** Retries until no unit is loaded or the signal fires. */
-export async function stopAllUnits({ units, events, clock }: StopAllOptions, signal: AbortSignal): Promise<void> {
+export async function stopAllUnits({ units, events, clock }: ControllerContext, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {
       const loaded = [...(await units.list()).keys()]

@@ -2,6 +2,7 @@
  * Reads systemd dependencies and triggers from unit files, so that the agent can predict what a start or stop affects.
  * Pure.
  */
+
 import { expandFleetSpecifiers, triggeredBy, type UnitOption } from '@cluster/unit-file'
 import type { UnitRuntime } from '@cluster/unit-manager'
 
@@ -20,36 +21,23 @@ export const isTrigger = (name: string): boolean => triggerTypes.has(typeOf(name
 export const wasRefused = (name: string, { activeState, job }: Pick<UnitRuntime, 'activeState' | 'job'>): boolean =>
   isTrigger(name) && activeState === 'inactive' && job !== undefined && job.kind !== 'stop' && job.result === 'failed'
 
-const pullingKeys: ReadonlySet<string> = new Set(['Requires', 'BindsTo', 'Wants', 'Upholds'])
-
 /** The units that this unit pulls in when it starts (`Requires=`, `Wants=`, …) or activates later. */
-export function pulledInUnits(name: string, options: readonly UnitOption[]): readonly string[] {
-  const named = unitsIn(name, options, 'Unit', pullingKeys)
-  const triggered = triggeredBy(name, options)
-  return triggered === undefined ? named : [...named, triggered]
-}
-
-const needingKeys: ReadonlySet<string> = new Set(['Requires', 'Requisite', 'BindsTo', 'PartOf'])
+export const pulledInUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
+  withTriggered(name, options, ['Requires', 'BindsTo', 'Wants', 'Upholds'])
 
 /** The units that this unit needs: it is stopped with them, or fails to activate them. */
-export function requiredUnits(name: string, options: readonly UnitOption[]): readonly string[] {
-  const triggered = triggeredBy(name, options)
-  return [...unitsIn(name, options, 'Unit', needingKeys), ...(triggered === undefined ? [] : [triggered])]
-}
-
-const installKeys: ReadonlySet<string> = new Set(['WantedBy', 'RequiredBy', 'UpheldBy'])
+export const requiredUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
+  withTriggered(name, options, ['Requires', 'Requisite', 'BindsTo', 'PartOf'])
 
 /** The units that pull this one in through its `[Install]` section, which the agent enables at load. */
 export const installTargetsOf = (name: string, options: readonly UnitOption[]): readonly string[] =>
-  unitsIn(name, options, 'Install', installKeys)
+  unitsIn(name, options, 'Install', ['WantedBy', 'RequiredBy', 'UpheldBy'])
 
-const unitsIn = (
-  name: string,
-  options: readonly UnitOption[],
-  section: string,
-  keys: ReadonlySet<string>,
-): readonly string[] =>
+const withTriggered = (name: string, options: readonly UnitOption[], keys: readonly string[]): readonly string[] =>
+  unitsIn(name, options, 'Unit', keys).concat(triggeredBy(name, options) ?? [])
+
+const unitsIn = (name: string, options: readonly UnitOption[], section: string, keys: readonly string[]): string[] =>
   options
-    .filter((option) => option.section === section && keys.has(option.name))
+    .filter((option) => option.section === section && keys.includes(option.name))
     .flatMap(({ value }) => expandFleetSpecifiers(name, value).split(/\s+/))
     .filter((other) => other !== '')

@@ -76,12 +76,8 @@ async function authenticateByHeader(
   if (tokenHash === hashOf(basic.password)) return { kind: 'user', name, roles }
   // An agent has no right to read password hashes from the store, so it cannot check a password.
   if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyReason)
-  const login = await logins.tryPassword({
-    address,
-    user: name,
-    password: Buffer.from(basic.password, 'latin1'),
-    passwordId,
-  })
+  const password = Buffer.from(basic.password, 'latin1')
+  const login = await logins.tryPassword({ address, user: name, password, passwordId })
   return login === 'right' ? { kind: 'user', name, roles } : stranger(login, 'the user or the password is wrong')
 }
 
@@ -109,10 +105,8 @@ export function denialReply(caller: Caller, access: FleetAccess, rule: string): 
     return errorReply(401, said, [challenge])
   }
   const what = 'unit' in access ? ` ${access.unit}` : 'logOf' in access ? ' this log' : ''
-  return errorReply(
-    403,
-    `user ${caller.name} may not ${access.action}${what}: ask for a role with "fleetctl auth grant"`,
-  )
+  const hint = 'ask for a role with "fleetctl auth grant"'
+  return errorReply(403, `user ${caller.name} may not ${access.action}${what}: ${hint}`)
 }
 
 /** Whether this HTTP status means that authentication or authorization failed. */
@@ -152,7 +146,8 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
   noteChange(changes.filter(Boolean).join('; '))
   const passwordId = nodeCrypto().randomBytes(16).toString('hex')
-  if (password !== undefined) await registry.api.addPassword(passwordId, await hashPassword(Buffer.from(password)))
+  if (password !== undefined)
+    await registry.api.keys.password(passwordId).put(await hashPassword(Buffer.from(password)))
   await registry.api.changeAccess(({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }
     const after = {
@@ -168,10 +163,7 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
 export const deleteUser: RouteHandler<'deleteUser'> = async ({ registry }, { name, signal }) => {
   const { users } = await registry.readAccess(signal)
   if (!users.has(name)) return errorReply(404, `there is no user ${name}`)
-  await registry.api.changeAccess((rules) => {
-    const others = new Map(rules.users)
-    others.delete(name)
-    return { ...rules, users: others }
-  })
+  const isOther = ([user]: [string, AccessUser]): boolean => user !== name
+  await registry.api.changeAccess((rules) => ({ ...rules, users: new Map([...rules.users].filter(isOther)) }))
   return undefined
 }

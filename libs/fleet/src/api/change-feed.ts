@@ -2,6 +2,7 @@
  * Records which units, states and machines changed at which revision, so that a watch can resume. It keeps only names:
  * a client gets the current value, not each intermediate one.
  */
+
 import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Trigger } from '@cluster/prelude'
 import type { ObservedCluster } from '../observed-cluster.ts'
@@ -14,19 +15,12 @@ export type ChangedEntity =
   | { readonly kind: 'state'; readonly unit: string; readonly machine: string }
   | { readonly kind: 'machine'; readonly machine: string }
 
-export type ChangeFeed = {
-  /** The current view of the cluster; `undefined` while the store is unreachable. */
-  readonly view: ObservedCluster['view']
-  /** The changes after a revision, oldest first; `undefined` if the history does not reach back that far. */
-  readonly since: (revision: number) => readonly ChangedEntity[] | undefined
-  /** Returns a trigger that is notified after each change, until the signal fires. */
-  readonly follow: (signal: AbortSignal) => Trigger
-}
+export type ChangeFeed = ReturnType<typeof createChangeFeed>
 
 /** Size of the history. A client that resumes from an older revision gets a full snapshot. */
 const changesMax = 10_000
 
-export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock): ChangeFeed {
+export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock) {
   /** Ordered by the revision of each entry's last change. */
   const changes = new Map<string, { readonly changed: ChangedEntity; readonly revision: Revision }>()
   const triggers = new Set<Trigger>()
@@ -66,12 +60,15 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
   })
 
   return {
+    /** The current view of the cluster; `undefined` while the store is unreachable. */
     view: observed.view,
-    since: (revision) =>
+    /** The changes after a revision, oldest first; `undefined` if the history does not reach back that far. */
+    since: (revision: number): readonly ChangedEntity[] | undefined =>
       revision < knownAfter
         ? undefined
         : [...changes.values()].flatMap((change) => (change.revision > revision ? [change.changed] : [])),
-    follow(signal) {
+    /** Returns a trigger that is notified after each change, until the signal fires. */
+    follow(signal: AbortSignal): Trigger {
       const trigger = createTrigger(clock)
       triggers.add(trigger)
       signal.addEventListener('abort', () => triggers.delete(trigger), { once: true })

@@ -40,7 +40,7 @@ export type ApiContext = {
   /** The error of the last failed attempt to register this machine; `undefined` if there is none. */
   readonly trouble: () => unknown
   /** Renders the metrics in Prometheus' text format; `undefined` if metrics are off. */
-  readonly metricsText: (() => Promise<string>) | undefined
+  readonly metricsText?: (() => Promise<string>) | undefined
   /** The source of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
   readonly feed?: ChangeFeed | undefined
   readonly logs?: RemoteLogs | undefined

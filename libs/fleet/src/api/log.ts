@@ -1,15 +1,15 @@
 /** `units/N/log`, an extension of fleet's API: fetches a unit's log from the machine that runs it. */
+
 import { isClusterError } from '@cluster/prelude'
 import { logLinesMax } from '../remote-logs.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { fitsUnitName, noSuchUnit } from './units.ts'
+import { lookUpUnit, noSuchUnit } from './units.ts'
 
 export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, { name, input, signal, guard }) => {
   if (logs === undefined) return errorReply(404, '')
   const { lines = 10, afterMs, machineId } = input
-  if (!fitsUnitName(name)) return noSuchUnit()
-  const stored = await registry.readUnit(name, signal)
+  const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return noSuchUnit()
   const own = stored.units.get(name)?.machine
   const reportingMachines = [...(stored.states.get(name)?.keys() ?? [])].sort()

@@ -17,11 +17,7 @@ export type PasswordAttempt = {
   readonly passwordId: string | undefined
 }
 
-export type Logins = {
-  readonly tryPassword: (attempt: PasswordAttempt) => Promise<LoginResult>
-  /** Counts a wrong token. A correct token is never throttled, because 256 random bits cannot be guessed. */
-  readonly refuseToken: (address: string) => Exclude<LoginResult, 'right'>
-}
+export type Logins = ReturnType<typeof createLogins>
 
 export type LoginsOptions = {
   /** The slow hash comparison. It must take equally long for a user without a password, to prevent user enumeration. */
@@ -32,7 +28,7 @@ export type LoginsOptions = {
 const waitingMax = 32
 const knownMax = 1024
 
-export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
+export function createLogins({ compare, monotonicMs }: LoginsOptions) {
   const failed = createFailedLogins()
   const secret = crypto.getRandomValues(new Uint8Array(32))
   /** Cache of verified passwords, as salted digests, by address and password ID. */
@@ -50,16 +46,15 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions): Logins {
   }
 
   return {
-    refuseToken(address) {
+    /** Counts a wrong token. A correct token is never throttled, because 256 random bits cannot be guessed. */
+    refuseToken(address: string): Exclude<LoginResult, 'right'> {
       const keys = [`from ${rateLimitKeyOf(address)}`]
       return throttled(keys) ?? wrong(keys)
     },
-    async tryPassword(attempt) {
+    async tryPassword(attempt: PasswordAttempt): Promise<LoginResult> {
       const source = `from ${rateLimitKeyOf(attempt.address)}`
-      const [pair, keys] = [
-        `${source} with ${attempt.passwordId}`,
-        [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`],
-      ]
+      const pair = `${source} with ${attempt.passwordId}`
+      const keys = [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`]
       const digest = nodeCrypto().hash('sha256', Buffer.concat([secret, attempt.password]))
       const withoutHash = (): LoginResult | undefined => {
         if (!known.has(pair)) return throttled(keys)
@@ -99,8 +94,6 @@ export async function hashPassword(password: Buffer, salt: Buffer = nodeCrypto()
 /** Verifies a password in constant time. A malformed hash gives `false` after the same amount of work. */
 export async function verifyPassword(hash: string, password: Buffer): Promise<boolean> {
   const made = await hashPassword(password, Buffer.from(hash.split('$')[3] ?? '', 'base64'))
-  return nodeCrypto().timingSafeEqual(
-    nodeCrypto().hash('sha256', made, 'buffer'),
-    nodeCrypto().hash('sha256', hash, 'buffer'),
-  )
+  const digest = (text: string): Buffer => nodeCrypto().hash('sha256', text, 'buffer')
+  return nodeCrypto().timingSafeEqual(digest(made), digest(hash))
 }

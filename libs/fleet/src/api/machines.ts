@@ -1,14 +1,16 @@
 /**
  * `machines`: the list of machines, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines".
  */
+
 import type { FleetMachine } from '@cluster/fleet-api'
 import { readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
+import { isJsonObject } from '../registry/stored-value.ts'
 import { brakeWarning } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { pageOf, requestedPage } from './pages.ts'
-import { fieldOf, goTypeName, readFirstJson } from './read-json.ts'
+import { fieldOf, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
 export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tokenLimit }, { request, signal }) => {
@@ -20,19 +22,10 @@ export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tok
   return customReply({ items: items.map(toFleetMachine), nextPageToken }, { headers: brakeWarning(view) })
 }
 
-export const toFleetMachine = ({
-  id,
-  effectiveMetadata,
-  publicIp,
-  hostName,
-  cordon,
-}: RegistryMachine): FleetMachine => ({
-  id,
-  metadata: effectiveMetadata,
-  primaryIp: publicIp,
-  hostName,
-  cordon: cordon && (cordon.drain ? 'draining' : 'cordoned'),
-})
+export function toFleetMachine({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine {
+  const state = cordon && (cordon.drain ? 'draining' : 'cordoned')
+  return { id, metadata: effectiveMetadata, primaryIp: publicIp, hostName, cordon: state }
+}
 
 /**
  * Validates all changes before it makes the first, and makes all of them even if the client hangs up. If the store
@@ -41,9 +34,7 @@ export const toFleetMachine = ({
 export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request }) => {
   const changes = parseMetadataPatch(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
   if (!changes.ok) return changes.error
-  for (const { machine, name, value } of changes.value) {
-    await registry.api.setMetadata(machine, name, value)
-  }
+  for (const { machine, name, value } of changes.value) await registry.api.setMetadata(machine, name, value)
   return customReply(undefined, { headers: [jsonContentType] })
 }
 
@@ -51,14 +42,11 @@ export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }
 export type MetadataWrite = { readonly machine: string; readonly name: string; readonly value: string }
 
 /** Parses the body of `PATCH machines`, with the error messages of the original. */
-export function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], ErrorReply> {
+function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], ErrorReply> {
   const json = readFirstJson(body)
   if (!json.ok) return err(errorReply(400, json.error.message))
   const list = json.value ?? []
-  if (!Array.isArray(list)) {
-    const message = `json: cannot unmarshal ${goTypeName(list)} into Go value of type []api.machineMetadataOp`
-    return err(errorReply(400, message))
-  }
+  if (!Array.isArray(list)) return err(errorReply(400, unmarshalError(list, 'value of type []api.machineMetadataOp')))
   const changes: MetadataWrite[] = []
   for (const item of list) {
     const change = readChange(item ?? {})
@@ -71,29 +59,19 @@ export function parseMetadataPatch(body: string): Result<readonly MetadataWrite[
 const pathForm = /^\/([^/]+)\/metadata\/([A-Za-z0-9_.-]+)$/
 
 function readChange(item: unknown): Result<MetadataWrite, string> {
-  if (typeof item !== 'object' || item === null || Array.isArray(item)) {
-    return err(`json: cannot unmarshal ${goTypeName(item)} into Go value of type api.machineMetadataOp`)
-  }
-  const texts: Record<'op' | 'path', string> = { op: '', path: '' }
-  for (const field of ['op', 'path'] as const) {
-    const found = fieldOf(item, field) ?? ''
-    if (typeof found !== 'string') {
-      const place = `into Go struct field machineMetadataOp.${field} of type string`
-      return err(`json: cannot unmarshal ${goTypeName(found)} ${place}`)
-    }
-    texts[field] = found
-  }
+  if (!isJsonObject(item)) return err(unmarshalError(item, 'value of type api.machineMetadataOp'))
+  const fields = readStringFields(item, 'machineMetadataOp', ['op', 'path'])
+  if (!fields.ok) return fields
+  const { op, path } = fields.value
   const value = textOf(fieldOf(item, 'value'))
   if (value === undefined) return err('invalid value: expect text, or an object with text under "value"')
-  if (texts.op !== 'add' && texts.op !== 'remove' && texts.op !== 'replace') {
-    return err('invalid op: expect add, remove, or replace')
-  }
-  const [, machine, name] = pathForm.exec(texts.path) ?? []
+  if (!['add', 'remove', 'replace'].includes(op)) return err('invalid op: expect add, remove, or replace')
+  const [, machine, name] = pathForm.exec(path) ?? []
   // A store would resolve `.` and `..` in a key. Refuse them now, rather than fail after earlier changes were written.
   if (machine === undefined || name === undefined || [machine, name].some((part) => part === '.' || part === '..')) {
     return err('machine metadata path invalid')
   }
-  if (texts.op === 'remove') return ok({ machine, name, value: '' })
+  if (op === 'remove') return ok({ machine, name, value: '' })
   return value === '' ? err('invalid value: add and replace require a value') : ok({ machine, name, value })
 }
 
@@ -102,7 +80,7 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
  */
 function textOf(value: unknown): string | undefined {
   if (value === undefined || typeof value === 'string') return value ?? ''
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined
+  if (!isJsonObject(value)) return undefined
   const inner = fieldOf(value, 'value') ?? ''
   return typeof inner === 'string' ? inner : undefined
 }

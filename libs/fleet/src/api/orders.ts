@@ -2,22 +2,22 @@
  * `units/N/order`, an extension of fleet's API: a one-time start, stop or restart. An order that no agent would take is
  * refused, so that the client does not wait for it in vain.
  */
+
 import type { UnitOrder } from '@cluster/fleet-api'
 import type { ClusterView, RegistryOrder, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import { isTimelyOrder } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { fitsUnitName, noSuchUnit, readableUnit } from './units.ts'
+import { lookUpUnit, noSuchUnit, readableUnit } from './units.ts'
 
 /** Limit on compare-and-swap attempts, when other clients give orders for the same unit concurrently. */
 const attemptsMax = 10
 
 export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { name, input, signal, noteChange }) => {
   noteChange(input.kind)
-  if (!fitsUnitName(name)) return noSuchUnit()
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const stored = await registry.readUnit(name, signal)
+    const stored = await lookUpUnit(registry, name, signal)
     if (stored === undefined) return noSuchUnit()
     const unit = readableUnit(stored, name)
     const objection = await whyUndeliverable(input, unit, stored, registry, signal)

@@ -1,4 +1,5 @@
 /** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
+
 import type { PutOutcome } from '@cluster/fleet-api'
 import { encodeWarning, routes } from '@cluster/fleet-api/internal'
 import { headerOf, readText } from '@cluster/http/portable'
@@ -49,14 +50,22 @@ async function writeUnit(
   const storedHash = stored?.units.get(name)?.hash
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
   noteChange(state)
+
+  const retarget = async (): Promise<Result<PutOutcome, ErrorReply>> => {
+    if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
+    const targetState = checkTargetState(name, stateText)
+    if (!targetState.ok) return targetState
+    await registry.api.setTargetState(name, targetState.value, signal)
+    return ok({ kind: 'updated', hash: storedHash, warnings: [] })
+  }
   if (options.length === 0) {
     if (stored === undefined) return err(errorReply(409, 'unit does not exist and options field empty'))
-    return retarget(context, call, stateText, storedHash)
+    return retarget()
   }
   const checked = checkContent(name, options)
   if (!checked.ok) return checked
   const { warnings, ...content } = checked.value
-  if (storedHash === content.hash) return retarget(context, call, stateText, storedHash)
+  if (storedHash === content.hash) return retarget()
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeContent(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
@@ -68,32 +77,14 @@ async function writeUnit(
   return ok({
     kind: stored === undefined ? 'created' : 'replaced',
     hash: content.hash,
-    warnings: [...warnings, ...(await cycleWarnings(context, signal, name, content.text))],
+    warnings: [...warnings, ...(await cycleWarnings(context, call, content.text))],
   })
-}
-
-async function retarget(
-  { registry }: ApiContext,
-  { name, signal }: RouteCall,
-  stateText: string,
-  hash: string | undefined,
-): Promise<Result<PutOutcome, ErrorReply>> {
-  if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
-  const targetState = checkTargetState(name, stateText)
-  if (!targetState.ok) return targetState
-  await registry.api.setTargetState(name, targetState.value, signal)
-  return ok({ kind: 'updated', hash, warnings: [] })
 }
 
 /**
  * Warns of `MachineOf=` cycles, whose units can never be placed. The request is not refused: each unit is valid alone.
  */
-async function cycleWarnings(
-  { readView }: ApiContext,
-  signal: AbortSignal,
-  name: string,
-  text: string,
-): Promise<readonly string[]> {
+async function cycleWarnings({ readView }: ApiContext, { name, signal }: RouteCall, text: string): Promise<string[]> {
   if (!text.includes('MachineOf')) return []
   const view = await readView(1, signal)
   const unit = view.units.get(name)

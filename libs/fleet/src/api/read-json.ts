@@ -2,6 +2,7 @@
  * Parses a request body as Go's `encoding/json` does in the original daemon: only the first value counts, field names
  * are case-insensitive, and errors have the same text. Source: docs/rules/fleet.md §8.
  */
+
 import { foldGoName, parseFirstGoJson, plainValue } from '@cluster/go-text'
 import { byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
 
@@ -16,11 +17,10 @@ export function readFirstJson(text: string): Result<unknown, BadJson> {
   return json.ok ? ok(plainValue(json.value)) : err({ message: textOf(json.error) })
 }
 
-/** The name of a JSON type in Go's error messages. */
-export const goTypeName = (value: unknown): string => {
-  if (Array.isArray(value)) return 'array'
-  if (typeof value === 'boolean') return 'bool'
-  return typeof value
+/** Go's message for a JSON value that has the wrong type for its target. */
+export function unmarshalError(value: unknown, target: string): string {
+  const type = Array.isArray(value) ? 'array' : typeof value === 'boolean' ? 'bool' : typeof value
+  return `json: cannot unmarshal ${type} into Go ${target}`
 }
 
 /** Looks up a field as Go does: case-insensitive, the last match wins, and `null` counts as absent. */
@@ -28,4 +28,16 @@ export function fieldOf(object: object, name: string): unknown {
   const wanted = foldGoName(name)
   const found = Object.entries(object).findLast(([key]) => foldGoName(key) === wanted)?.[1]
   return found === null ? undefined : found
+}
+
+/**
+ * Reads string fields as Go decodes them into a struct. An absent field is `''`.
+ *
+ * @param struct the name of the struct in Go's error message
+ */
+export function readStringFields<Name extends string>(object: object, struct: string, names: readonly Name[]) {
+  const fields = names.map((name) => [name, fieldOf(object, name) ?? ''] as const)
+  const [name, value] = fields.find(([, each]) => typeof each !== 'string') ?? []
+  if (name !== undefined) return err(unmarshalError(value, `struct field ${struct}.${name} of type string`))
+  return ok(Object.fromEntries(fields) as Record<Name, string>)
 }

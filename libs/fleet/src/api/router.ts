@@ -2,6 +2,7 @@
  * Serves the routes of `@cluster/fleet-api`: matches the path, checks the route's right, decodes its input, calls its
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
+
 import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
 import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
@@ -92,12 +93,7 @@ async function dispatch(options: ApiOptions, request: HttpRequest): Promise<Http
 }
 
 /** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
-async function authorizeAndHandle(
-  options: ApiOptions,
-  request: HttpRequest,
-  entry: Entry,
-  name: string,
-): Promise<HttpResponse> {
+async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, entry: Entry, name: string) {
   let change: string | undefined
   const noteChange = (text: string): void => {
     change = text
@@ -118,12 +114,7 @@ async function authorizeAndHandle(
     return errorReply(403, agentOnlyReason)
   }
   const denial = guard(needed)
-  const response =
-    denial === undefined
-      ? await handle(options, entry, { ...call, guard }).catch((error: unknown) =>
-          failed(error, request, options.events),
-        )
-      : errorResponse(denial)
+  const response = denial === undefined ? await handle(options, entry, { ...call, guard }) : errorResponse(denial)
   const { status } = response
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
   const mayHaveChanged = needed.action !== 'read' && (status < 400 || status >= 500)
@@ -135,15 +126,16 @@ async function authorizeAndHandle(
   return response
 }
 
-async function handle(
-  context: ApiContext,
-  { route, handler }: Entry,
-  call: Omit<RouteCall, 'input'>,
-): Promise<HttpResponse> {
-  const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
-  const input = name.ok ? await decodeInput(route, call.request) : name
-  if (!input.ok) return errorResponse(errorReply(400, input.error))
-  return responseOf(route, await handler(context, { ...call, input: input.value }))
+/** Decodes the input, calls the handler and encodes its reply. Never rejects. */
+async function handle(context: ApiContext, { route, handler }: Entry, call: Omit<RouteCall, 'input'>) {
+  try {
+    const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
+    const input = name.ok ? await decodeInput(route, call.request) : name
+    if (!input.ok) return errorResponse(errorReply(400, input.error))
+    return responseOf(route, await handler(context, { ...call, input: input.value }))
+  } catch (error) {
+    return failed(error, call.request, context.events)
+  }
 }
 
 async function decodeInput(

@@ -1,4 +1,5 @@
 /** The API without a daemon, served directly from the store. `fleetctl --driver=etcd` uses it. */
+
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import { type Clock, silentLogger, silentMeter } from '@cluster/prelude'
@@ -34,6 +35,5 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     version,
     isServing: () => true,
     trouble: () => undefined,
-    metricsText: undefined,
   })
 }

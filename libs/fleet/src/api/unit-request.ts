@@ -2,10 +2,11 @@
  * Parses the headers and body of `PUT units/N`, and validates the unit. Pure. Source: docs/rules/fleet.md §8 "PUT
  * units/N", §2.1, §2.8, traps 6, 15, 16, 28, 33, 34, 54, 55.
  */
+
 import { goQuote } from '@cluster/go-text'
 import type { HttpHeaders } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { TargetState } from '@cluster/scheduler'
+import { isTargetState, type TargetState } from '@cluster/scheduler'
 import {
   checkUnit,
   checkUnitName,
@@ -18,7 +19,8 @@ import {
   type UnitRules,
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
-import { fieldOf, goTypeName, readFirstJson } from './read-json.ts'
+import { isJsonObject } from '../registry/stored-value.ts'
+import { fieldOf, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 /** The content and target state that a client asks for. */
@@ -49,23 +51,13 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
   const json = readFirstJson(body)
   if (!json.ok) return undecodable(json.error.message)
   const value = json.value ?? {}
-  if (typeof value !== 'object' || Array.isArray(value)) {
-    return undecodable(`json: cannot unmarshal ${goTypeName(value)} into Go value of type schema.Unit`)
-  }
-  const texts: Record<'name' | 'desiredState', string> = { name: '', desiredState: '' }
-  for (const field of ['name', 'desiredState'] as const) {
-    const found = fieldOf(value, field) ?? ''
-    if (typeof found !== 'string') {
-      return undecodable(
-        `json: cannot unmarshal ${goTypeName(found)} into Go struct field Unit.${field} of type string`,
-      )
-    }
-    texts[field] = found
-  }
+  if (!isJsonObject(value)) return undecodable(unmarshalError(value, 'value of type schema.Unit'))
+  const fields = readStringFields(value, 'Unit', ['name', 'desiredState'])
+  if (!fields.ok) return undecodable(fields.error)
+  const texts = fields.value
   const list = fieldOf(value, 'options') ?? []
   if (!Array.isArray(list)) {
-    const field = 'into Go struct field Unit.options of type []*schema.UnitOption'
-    return undecodable(`json: cannot unmarshal ${goTypeName(list)} ${field}`)
+    return undecodable(unmarshalError(list, 'struct field Unit.options of type []*schema.UnitOption'))
   }
   const options: UnitOption[] = []
   for (const [index, item] of list.entries()) {
@@ -85,19 +77,8 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
 function readOption(item: unknown, index: number): Result<UnitOption, string> {
   // The original panics here and drops the connection (trap 55).
   if (item === null) return err(`options[${index}] is null`)
-  if (typeof item !== 'object' || Array.isArray(item)) {
-    return err(`json: cannot unmarshal ${goTypeName(item)} into Go struct field Unit.options of type schema.UnitOption`)
-  }
-  const texts: Record<'section' | 'name' | 'value', string> = { section: '', name: '', value: '' }
-  for (const field of ['section', 'name', 'value'] as const) {
-    const found = fieldOf(item, field) ?? ''
-    if (typeof found !== 'string') {
-      const place = `into Go struct field UnitOption.options.${field} of type string`
-      return err(`json: cannot unmarshal ${goTypeName(found)} ${place}`)
-    }
-    texts[field] = found
-  }
-  return ok(texts)
+  if (!isJsonObject(item)) return err(unmarshalError(item, 'struct field Unit.options of type schema.UnitOption'))
+  return readStringFields(item, 'UnitOption.options', ['section', 'name', 'value'])
 }
 
 /**
@@ -141,13 +122,8 @@ function firstLostOption(options: readonly UnitOption[], sent: string): UnitOpti
 
 /** Groups options by section, in order of first appearance, as they are rendered. */
 function grouped(options: readonly UnitOption[]): readonly UnitOption[] {
-  const sections = new Map<string, UnitOption[]>()
-  for (const option of options) {
-    const known = sections.get(option.section)
-    if (known === undefined) sections.set(option.section, [option])
-    else known.push(option)
-  }
-  return [...sections.values()].flat()
+  const sections = new Map([...new Set(options.map(({ section }) => section))].map((section, at) => [section, at]))
+  return options.toSorted((one, other) => (sections.get(one.section) ?? 0) - (sections.get(other.section) ?? 0))
 }
 
 function firstDifference(sent: readonly UnitOption[], read: readonly UnitOption[]): UnitOption | undefined {
@@ -158,10 +134,10 @@ function firstDifference(sent: readonly UnitOption[], read: readonly UnitOption[
 
 /** Validates the requested target state; `''` means `inactive`. A template cannot be loaded or launched. */
 export function checkTargetState(name: string, text: string): Result<TargetState, ErrorReply> {
-  if (text !== '' && text !== 'inactive' && text !== 'loaded' && text !== 'launched') {
+  const targetState = text === '' ? 'inactive' : text
+  if (!isTargetState(targetState)) {
     return err(errorReply(400, `desiredState ${goQuote(text)} is none of inactive, loaded, launched`))
   }
-  const targetState = text === '' ? 'inactive' : text
   if (targetState !== 'inactive' && parseFleetName(name)?.isTemplate === true) {
     return err(errorReply(400, `cannot activate template ${goQuote(name)}`))
   }

@@ -1,4 +1,5 @@
 /** Listing, reading and destroying units. Source: docs/rules/fleet.md §8. */
+
 import type { FleetUnit } from '@cluster/fleet-api'
 import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
@@ -15,33 +16,24 @@ export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist
  * The agent reports a stopped unit as launched for one more second (`stopDelayMs`), which the original fleetctl needs.
  * That client is recognised by `alt=json` in its query; other clients see the stop at once.
  */
-function stateFor(
-  query: URLSearchParams | undefined,
-  view: Pick<ClusterView, 'states' | 'machines'>,
-  unit: RegistryUnit,
-) {
+function stateFor(query: URLSearchParams | undefined, view: ClusterView, unit: RegistryUnit) {
   const { activeState, report } = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine) ?? {}
   const isStopped = unit.targetState === 'loaded' && activeState === 'inactive' && report?.job?.kind === 'stop'
   return isStopped && query?.has('alt') !== true ? 'loaded' : currentStateOf(view, unit)
 }
 
 /** Converts a registry unit to the API's. A global unit has no machine, and a current state only in lists (trap 13). */
-export function toFleetUnit(
-  view: Pick<ClusterView, 'states' | 'machines'>,
-  unit: RegistryUnit,
-  place: 'list' | 'single',
-  query?: URLSearchParams,
-): FleetUnit {
+export function toFleetUnit(view: ClusterView, unit: RegistryUnit, at: 'list' | 'single', query?: URLSearchParams) {
   const targetState = unit.targetState ?? unit.unknownTargetState
   const isGlobal = unit.requirements.global
-  const currentState = isGlobal ? (place === 'list' ? 'inactive' : undefined) : stateFor(query, view, unit)
+  const currentState = isGlobal ? (at === 'list' ? 'inactive' : undefined) : stateFor(query, view, unit)
   return {
     name: unit.name,
     options: unit.options,
     targetState,
     currentState,
     ...(unit.machine === undefined || isGlobal ? {} : placeOf(unit.machine, unit.cameFrom)),
-  }
+  } satisfies FleetUnit
 }
 
 /** Includes `cameFrom` only if the unit has moved. */
@@ -58,20 +50,19 @@ export const listUnits: RouteHandler<'listUnits'> = async ({ readView, tokenLimi
   return customReply({ items: listed, nextPageToken }, { headers: brakeWarning(view) })
 }
 
-/** Whether the name is short enough for a unit. A longer one is not looked up, because the store may refuse its key. */
-export const fitsUnitName = (name: string): boolean => byteLength(name) <= 256
+/** Reads the view of one unit. A name that is too long is not looked up, because the store may refuse its key. */
+export const lookUpUnit = async (registry: Registry, name: string, signal: AbortSignal) =>
+  byteLength(name) <= 256 ? await registry.readUnit(name, signal) : undefined
 
 export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, request, signal }) => {
-  if (!fitsUnitName(name)) return noSuchUnit()
-  const stored = await registry.readUnit(name, signal)
+  const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return noSuchUnit()
   return toFleetUnit(stored, readableUnit(stored, name), 'single', request.query)
 }
 
 /** Also destroys an unreadable unit, since there may be no other way to remove it. */
 export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard }) => {
-  if (!fitsUnitName(name)) return noSuchUnit()
-  const stored = await registry.readUnit(name, signal)
+  const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return noSuchUnit()
   const refusal = await authorizeContent(guard, registry, name, stored.units.get(name)?.hash)
   if (refusal !== undefined) return refusal

@@ -1,4 +1,5 @@
 /** `what-if`, an extension of fleet's API: plans a change without making it. */
+
 import type { WhatIfQuestion } from '@cluster/fleet-api'
 import {
   type ClusterChange,
@@ -9,7 +10,7 @@ import {
   plannerAfter,
 } from '@cluster/scheduler'
 import { readRequirements } from '@cluster/unit-file'
-import { type ClusterView, clusterStateOf } from '../registry/cluster-view.ts'
+import { type ClusterView, clusterStateOf, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
@@ -34,10 +35,7 @@ export const whatIf: RouteHandler<'whatIf'> = async ({ readView, policy }, { inp
 }
 
 /** The planner's changes for a question, and the first machine or unit in it that the cluster does not have. */
-function changesOf(
-  question: WhatIfQuestion,
-  view: ClusterView,
-): { readonly missing: string | undefined; readonly changes: readonly ClusterChange[] } {
+function changesOf(question: WhatIfQuestion, view: ClusterView) {
   if ('remove' in question) {
     const { remove } = question
     return { missing: remove.find((name) => !view.units.has(name)), changes: removeUnits(remove, view) }
@@ -52,11 +50,12 @@ function removeUnits(names: readonly string[], { units }: ClusterView): readonly
   const freed = [...units.values()].filter(
     ({ name, requirements }) => !isGone(name) && requirements.machineOf.some(isGone),
   )
+  const withOwnRequirements = (unit: RegistryUnit) => ({
+    ...unit,
+    requirements: readRequirements(unit.name, unit.options),
+  })
   return [
-    ...names.map((unit) => ({ kind: 'remove-unit', unit }) as const),
-    ...freed.map(
-      (unit) =>
-        ({ kind: 'put-unit', unit: { ...unit, requirements: readRequirements(unit.name, unit.options) } }) as const,
-    ),
+    ...names.map((unit): ClusterChange => ({ kind: 'remove-unit', unit })),
+    ...freed.map((unit): ClusterChange => ({ kind: 'put-unit', unit: withOwnRequirements(unit) })),
   ]
 }

@@ -5,24 +5,16 @@
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
-import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import type { FleetEvents } from '../events.ts'
+
+import { createTrigger } from '@cluster/prelude'
+import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'
+import type { RegistryChange } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { wakes } from '../registry/keys.ts'
-
-export type AssignmentsOptions = {
-  readonly machine: string
-  readonly registry: Pick<EngineWrites, 'readAssignments' | 'swapAssignment'>
-  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
-  readonly events: Pick<FleetEvents, 'engineFailed'>
-  readonly clock: Clock
-  readonly random: Random
-}
 
 /** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
 type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
@@ -32,10 +24,9 @@ const writesAtOnce = 16
 const checkEveryMs = 60_000
 
 /** Runs until the signal fires. It sends no request while no machine has `agent_view = slice`. */
-export function runAssignments(
-  { machine, registry, observed, events, clock, random }: AssignmentsOptions,
-  signal: AbortSignal,
-): Promise<void> {
+export function runAssignments(context: ControllerContext, signal: AbortSignal): Promise<void> {
+  const { observed, events, clock, random } = context
+  const [{ machine }, registry] = [context.here, context.registry.engine]
   const trigger = createTrigger(clock)
   let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
   let changes: Changes = { since: revision, units: new Map(), machines: new Map() }

@@ -1,39 +1,20 @@
 /** Reports the brake's state: to the log, and to the registry, where every API and the next leader read it. */
+
 import type { Revision } from '@cluster/kv'
-import type { Clock } from '@cluster/prelude'
 import { brakeText } from '@cluster/scheduler'
-import type { FleetEvents } from '../events.ts'
+import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BrakeRecord, encodeBrakeRecord } from '../registry/codec.ts'
-import type { EngineWrites } from '../registry/engine-writes.ts'
 import type { BrakeVerdict } from './brake-tracker.ts'
+import type { PlacedUnits } from './incremental-plan.ts'
 
-export type BrakeReporter = {
-  /** Logs when the brake begins to hold, holds other machines, or lets go. */
-  readonly log: (verdict: BrakeVerdict) => void
-  /** Updates `brake/held` and `brake/release`. Call it only on the leader. */
-  readonly publish: (
-    view: ClusterView,
-    verdict: BrakeVerdict,
-    unitsOn: ReadonlyMap<string, number>,
-    signal: AbortSignal,
-  ) => Promise<void>
-  /** Forgets what was logged, because another machine is the leader. */
-  readonly reset: () => void
-}
-
-export type BrakeReporterOptions = {
-  readonly registry: Pick<EngineWrites, 'writeBrake' | 'narrowBrakeRelease'>
-  readonly events: Pick<FleetEvents, 'brakeHolds' | 'brakeEnds'>
-  readonly clock: Clock
-  /** Called with the revision of each write. */
-  readonly onWrite: (revision: Revision) => void
-}
-
-export function createBrakeReporter({ registry, events, clock, onWrite }: BrakeReporterOptions): BrakeReporter {
+/** @param onWrite called with the revision of each write */
+export function createBrakeReporter(context: ControllerContext, onWrite: (revision: Revision) => void) {
+  const { registry, events, clock } = context
   let loggedMachines = ''
   return {
-    log({ state, wasReleased }) {
+    /** Logs when the brake begins to hold, holds other machines, or lets go. */
+    log({ state, wasReleased }: BrakeVerdict): void {
       if (state.kind === 'held') {
         const machines = state.reason.lostMachines
         const isNews = loggedMachines !== machines.join()
@@ -45,13 +26,14 @@ export function createBrakeReporter({ registry, events, clock, onWrite }: BrakeR
         loggedMachines = ''
       }
     },
-    async publish(view, { state }, unitsOn, signal) {
+    /** Updates `brake/held` and `brake/release`. Call it only on the leader. */
+    async publish(view: ClusterView, { state }: BrakeVerdict, unitsOn: PlacedUnits['on'], signal: AbortSignal) {
       if (state.kind !== 'as-before') {
         const sinceMs = view.brake?.sinceMs ?? clock.nowMs()
         const record = state.kind === 'held' ? { ...state.reason, sinceMs } : undefined
         if (!isSameRecord(record, view.brake)) {
-          const revision = await registry.writeBrake(record, signal)
-          if (revision !== undefined) onWrite(revision)
+          const written = await registry.engine.keys.brake().set(record, { signal })
+          if (written.ok) onWrite(written.value)
         }
       }
       // A release applies to a machine only until it returns or has no units left.
@@ -59,10 +41,11 @@ export function createBrakeReporter({ registry, events, clock, onWrite }: BrakeR
       if (release === undefined) return
       const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))
       if (left.length > 0 && release.machines.every((id) => !view.machines.has(id))) return
-      const narrowed = await registry.narrowBrakeRelease(release, left, signal)
+      const narrowed = await registry.engine.narrowBrakeRelease(release, left, signal)
       if (narrowed.ok) onWrite(narrowed.value)
     },
-    reset() {
+    /** Forgets what was logged, because another machine is the leader. */
+    reset(): void {
       loggedMachines = ''
     },
   }

@@ -3,6 +3,7 @@
  * units stay until the machines return or an operator releases the brake. If only some return, the others are evaluated
  * again after one window. A new leader takes over the held machines from the registry. Pure; time is an argument.
  */
+
 import { type BrakePolicy, type BrakeReason, brake, type ClusterTask } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 
@@ -24,24 +25,9 @@ export type BrakeVerdict = {
   /** Lost machines that units may leave from now on. */
   readonly letGo: readonly string[]
   /** `as-before`: keep the published record, because the loss of the held machines is not confirmed at the moment. */
-  readonly state:
-    | { readonly kind: 'idle' }
-    | { readonly kind: 'as-before' }
-    | { readonly kind: 'held'; readonly reason: BrakeReason }
+  readonly state: { readonly kind: 'idle' | 'as-before' } | { readonly kind: 'held'; readonly reason: BrakeReason }
   /** Whether an operator has released a machine that was held. */
   readonly wasReleased: boolean
-}
-
-export type BrakeTracker = {
-  /** Records machines that have joined or vanished. Followers call it too, with every view. */
-  readonly observe: (view: ClusterView, machines: Iterable<string>, nowMs: number) => void
-  /** Takes over the machines that the previous leader held. */
-  readonly takeOver: (view: ClusterView) => void
-  readonly evaluate: (input: BrakeInput) => BrakeVerdict
-  /** Records that a unit was unscheduled from this machine. It counts only if the machine is lost. */
-  readonly moved: (view: ClusterView, machine: string, nowMs: number) => void
-  /** Resets the state when another machine is the leader. */
-  readonly forget: () => void
 }
 
 /**
@@ -57,7 +43,7 @@ const lossesMax = 10_000
 const previewEveryMs = 10_000
 
 /** @param policy `off` disables the brake */
-export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
+export function createBrakeTracker(policy: BrakePolicy | 'off') {
   const up = new Set<string>()
   const lostAtMs = new Map<string, number>()
   let movedAtMs: number[] = []
@@ -76,7 +62,8 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
 
   return {
-    observe(view, machines, nowMs) {
+    /** Records machines that have joined or vanished. Followers call it too, with every view. */
+    observe(view: ClusterView, machines: Iterable<string>, nowMs: number): void {
       for (const id of machines) {
         if (view.machines.has(id)) {
           up.add(id)
@@ -89,10 +76,11 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
         lostAtMs.delete(id)
       }
     },
-    takeOver(view) {
+    /** Takes over the machines that the previous leader held. */
+    takeOver(view: ClusterView): void {
       held = new Set([...held, ...(view.brake?.lostMachines ?? [])])
     },
-    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }) {
+    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }: BrakeInput): BrakeVerdict {
       gone = new Set(lost.filter((id) => gone.has(id)))
       held = new Set([...held].filter((id) => !view.machines.has(id) && unitsOn.has(id)))
       const before = held
@@ -120,12 +108,11 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
       if (held.size === 0) returnedAtMs = undefined
       const isStanding =
         braked.some((id) => held.has(id)) && (returnedAtMs === undefined || nowMs - returnedAtMs < policy.windowMs)
-      const situation = {
-        nowMs,
-        placedUnits,
-        liveMachines: new Set(view.machines.keys()),
-        history: { lostAtMs: withStanding(lostAtMs, { released, held, nowMs }), movedAtMs },
-      }
+      // For the brake, a held machine counts as lost just now, and a released one as lost long ago.
+      const adjusted = (id: string, atMs: number): number =>
+        released.has(id) ? Number.NEGATIVE_INFINITY : held.has(id) ? nowMs : atMs
+      const history = { lostAtMs: new Map(Array.from(lostAtMs, ([id, atMs]) => [id, adjusted(id, atMs)])), movedAtMs }
+      const situation = { nowMs, placedUnits, liveMachines: new Set(view.machines.keys()), history }
       const isAsBefore = isStanding && braked.every((id) => held.has(id))
       if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
@@ -137,16 +124,8 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
       const decision = brake(tasks, situation, policy)
       const allowed = Math.floor(placedUnits * policy.movedShareMax)
       if (decision.kind === 'held' || isStanding) {
-        const reason: BrakeReason =
-          decision.kind === 'held'
-            ? decision.reason
-            : {
-                lostMachines: [...braked].sort(),
-                wouldMove: unitsLeaving(tasks, view).size,
-                moved: movedAtMs.length,
-                allowed,
-                placedUnits,
-              }
+        const counts = { wouldMove: unitsLeaving(tasks, view).size, moved: movedAtMs.length, allowed, placedUnits }
+        const reason = decision.kind === 'held' ? decision.reason : { lostMachines: [...braked].sort(), ...counts }
         const go = letGo(free)
         held = new Set(braked)
         for (const id of held) gone.delete(id)
@@ -159,10 +138,12 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
       const go = letGo(undecided)
       return { withheld: new Set(), letGo: go, state: { kind: held.size > 0 ? 'as-before' : 'idle' }, wasReleased }
     },
-    moved(view, machine, nowMs) {
+    /** Records that a unit was unscheduled from this machine. It counts only if the machine is lost. */
+    moved(view: ClusterView, machine: string, nowMs: number): void {
       if (!view.machines.has(machine) && !releasedIn(view).has(machine)) movedAtMs.push(nowMs)
     },
-    forget() {
+    /** Resets the state when another machine is the leader. */
+    forget(): void {
       movedAtMs = []
       held = new Set()
       gone = new Set()
@@ -174,22 +155,3 @@ export function createBrakeTracker(policy: BrakePolicy | 'off'): BrakeTracker {
 
 const unitsLeaving = (tasks: readonly ClusterTask[], { machines }: ClusterView): ReadonlySet<string> =>
   new Set(tasks.flatMap(({ kind, unit, machine }) => (kind === 'unschedule' && !machines.has(machine) ? [unit] : [])))
-
-/**
- * Adjusts the loss times for the brake: a held machine counts as lost just now, and a released one as lost long ago.
- */
-function withStanding(
-  lostAtMs: ReadonlyMap<string, number>,
-  {
-    released,
-    held,
-    nowMs,
-  }: { readonly released: ReadonlySet<string>; readonly held: ReadonlySet<string>; readonly nowMs: number },
-): ReadonlyMap<string, number> {
-  return new Map(
-    Array.from(lostAtMs, ([id, at]) => {
-      if (released.has(id)) return [id, Number.NEGATIVE_INFINITY]
-      return [id, held.has(id) ? nowMs : at]
-    }),
-  )
-}

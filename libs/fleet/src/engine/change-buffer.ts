@@ -3,12 +3,7 @@ import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ChangedNames } from '../registry/view-reader.ts'
 
-export type ChangeBuffer = {
-  /** Returns the names and empties the buffer. The first call returns all names in the view. */
-  readonly take: (view: ClusterView) => ChangedNames
-}
-
-export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>): ChangeBuffer {
+export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>) {
   /** `undefined` until the first `take`; nothing is collected before. */
   let touched: { readonly units: Set<string>; readonly machines: Set<string> } | undefined
   observed.onChange(({ units, machines }) => {
@@ -16,7 +11,8 @@ export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>):
     for (const machine of machines) touched?.machines.add(machine)
   })
   return {
-    take(view) {
+    /** Returns the names and empties the buffer. The first call returns all names in the view. */
+    take(view: ClusterView): ChangedNames {
       const told = touched ?? { units: new Set(view.units.keys()), machines: new Set(view.machines.keys()) }
       touched = { units: new Set(), machines: new Set() }
       return told

@@ -3,70 +3,42 @@
  * writes the result. Every write is a compare-and-set, so an engine that has lost its lease does no harm. Source:
  * docs/rules/fleet.md §5.1.
  */
+
 import type { Revision } from '@cluster/kv'
-import { type Clock, createTrigger, type Random } from '@cluster/prelude'
-import type { BrakePolicy, Policy } from '@cluster/scheduler'
-import type { FleetEvents } from '../events.ts'
-import type { ObservedCluster } from '../observed-cluster.ts'
+import { createTrigger } from '@cluster/prelude'
+import type { ClusterTask } from '@cluster/scheduler'
+import type { Controller, ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { wakes } from '../registry/keys.ts'
-import type { StoreHealth } from '../store-health.ts'
 import { runYielding } from '../yielding.ts'
 import { createBrakeReporter } from './brake-reporter.ts'
 import { createBrakeTracker } from './brake-tracker.ts'
 import { createChangeBuffer } from './change-buffer.ts'
-import { executeClusterTask } from './execute.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
-import { createIncrementalPlan } from './incremental-plan.ts'
+import { createIncrementalPlan, type PlacedUnits } from './incremental-plan.ts'
 import { createLeaderElection } from './leader-election.ts'
-
-export type EngineOptions = {
-  readonly machine: string
-  readonly registry: EngineWrites
-  readonly observed: ObservedCluster
-  readonly health: StoreHealth
-  readonly policy: Policy
-  /** Limits the moves after several machines are lost at once; `off` disables it. */
-  readonly brake: BrakePolicy | 'off'
-  /** Interval of lease renewals, and of rounds when nothing changes. The lease TTL is five times as long. */
-  readonly intervalMs: number
-  readonly events: FleetEvents
-  readonly clock: Clock
-  readonly random: Random
-}
-
-export type Engine = {
-  /** Runs until the signal fires. It keeps the lease; call `release` afterwards. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-  readonly release: (signal: AbortSignal) => Promise<void>
-}
 
 const textGraceMs = 10 * 60_000
 const leftoverGraceMs = 60_000
 /** How long the engine waits for its last write to appear in the view before it plans again anyway. */
 const catchUpMs = 1000
 
-export function createEngine(options: EngineOptions): Engine {
-  const { machine, registry, observed, health, policy, intervalMs, events, clock, random } = options
+/** Creates the engine's controller. It keeps the lease when `run` ends, and releases it in `close`. */
+export function createEngine(context: ControllerContext): Controller {
+  const { config, observed, health, policy, events, clock, random } = context
+  const [{ machine }, registry, intervalMs] = [context.here, context.registry.engine, config.engineIntervalMs]
   const trigger = createTrigger(clock)
   observed.onChange(({ keys, resync }) => {
     if (resync || keys.some((key) => wakes(key, 'engine'))) trigger.notify()
   })
   const changeBuffer = createChangeBuffer(observed)
-  const election = createLeaderElection({
-    registry,
-    machine,
-    ttlSeconds: Math.max(1, Math.ceil((5 * intervalMs) / 1000)),
-    renewEveryMs: intervalMs,
-    clock,
-    onWrite: observed.wrote,
-  })
+  const election = createLeaderElection(context)
   const garbageCollector = createGarbageCollector({ textGraceMs, leftoverGraceMs })
   const held = createIncrementalPlan(policy)
-  const brakes = createBrakeTracker(options.brake)
+  const brakes = createBrakeTracker(config.brake)
   let didLead = false
   let wasTooOld = false
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
@@ -76,7 +48,7 @@ export function createEngine(options: EngineOptions): Engine {
     lastWrite = { revision, atMs: clock.monotonicMs() }
     observed.wrote(revision)
   }
-  const brakeReporter = createBrakeReporter({ registry, events, clock, onWrite: wrote })
+  const brakeReporter = createBrakeReporter(context, wrote)
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
@@ -95,8 +67,8 @@ export function createEngine(options: EngineOptions): Engine {
     if (view.engineVersion < engineVersion) await registry.raiseEngineVersion(view.engineVersion, signal)
 
     const didLeadBefore = didLead
-    const standing = await campaign(view, signal)
-    if (standing === 'follows') {
+    await campaign(view, signal)
+    if (!didLead) {
       held.forget()
       brakes.forget()
       brakeReporter.reset()
@@ -109,7 +81,7 @@ export function createEngine(options: EngineOptions): Engine {
 
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
-    const absent = absentMachines(options, view, placed.on, startedMs)
+    const absent = absentMachines(context, view, placed.on, startedMs)
     const verdict = brakes.evaluate({
       view,
       nowMs: startedMs,
@@ -124,8 +96,8 @@ export function createEngine(options: EngineOptions): Engine {
     const conflicted = new Set<string>()
     for (const task of tasks) {
       if (signal.aborted || !election.holds()) break
-      const outcome = await executeClusterTask(registry, task, signal)
-      if (outcome.kind === 'conflicted') {
+      const revision = await executeTask(registry, task, signal)
+      if (revision === undefined) {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
         conflicted.add(what)
@@ -134,7 +106,7 @@ export function createEngine(options: EngineOptions): Engine {
         if (conflictedBefore.has(what)) continue
         break
       }
-      wrote(outcome.revision)
+      wrote(revision)
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
       // Thousands of tasks take longer than the lease TTL.
@@ -147,23 +119,21 @@ export function createEngine(options: EngineOptions): Engine {
     return Math.min(intervalMs, absent.lookAgainInMs)
   }
 
-  const campaign = async (view: ClusterView, signal: AbortSignal): Promise<'leads' | 'follows'> => {
+  const campaign = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
     const isLost = (id: string): boolean =>
       !view.machines.has(id) && observed.losses.wasWatched(id, clock.monotonicMs())
-    let standing: 'leads' | 'follows' = 'follows'
+    let doesLead = false
     try {
-      standing = await election.campaign(view, isLost, signal)
+      doesLead = await election.campaign(view, isLost, signal)
       health.succeeded()
     } catch (error) {
       health.failed()
       throw error
     } finally {
-      const doesLead = standing === 'leads'
       if (doesLead && !didLead) events.leads({ machine })
       if (!doesLead && didLead) events.leadsNoMore({ machine })
       didLead = doesLead
     }
-    return standing
   }
 
   const collectGarbage = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
@@ -181,23 +151,25 @@ export function createEngine(options: EngineOptions): Engine {
 
   return {
     run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal),
-    release: (signal) => election.release(signal),
+    close: election.release,
   }
 }
 
-type AbsentMachines = {
-  readonly unconfirmed: readonly string[]
-  readonly lost: readonly string[]
-  readonly lookAgainInMs: number
+/**
+ * Executes one task as one compare-and-set, and returns its revision. `undefined` means that another writer has changed
+ * the unit, so the rest of the plan is based on an outdated view.
+ */
+async function executeTask(registry: EngineWrites, { kind, unit, machine }: ClusterTask, signal: AbortSignal) {
+  const outcome = await registry[kind](unit, machine, signal)
+  if (outcome.ok) return outcome.value
+  // If the key already has the planned value, an earlier write with an unknown outcome has succeeded.
+  const { found } = outcome.error
+  return kind === 'schedule' && found?.value === machine ? found.revision : undefined
 }
 
 /** The unregistered machines that still have units, split by whether their loss is confirmed. */
-function absentMachines(
-  { policy, observed, health }: EngineOptions,
-  view: ClusterView,
-  unitsOn: ReadonlyMap<string, number>,
-  nowMs: number,
-): AbsentMachines {
+function absentMachines(context: ControllerContext, view: ClusterView, unitsOn: PlacedUnits['on'], nowMs: number) {
+  const { policy, observed, health } = context
   const unconfirmed: string[] = []
   const lost: string[] = []
   let lookAgainInMs = Number.POSITIVE_INFINITY

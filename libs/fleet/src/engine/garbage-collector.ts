@@ -10,41 +10,24 @@ export type Garbage =
   | { readonly kind: 'text'; readonly hash: string; readonly revision: Revision }
   | { readonly kind: 'leftovers'; readonly unit: string; readonly keys: readonly KeyRevision[] }
 
-export type GarbageCollector = {
-  /** The garbage whose grace period is over. */
-  readonly due: (view: ClusterView, nowMs: number) => readonly Garbage[]
-}
+export function createGarbageCollector(grace: { readonly textGraceMs: number; readonly leftoverGraceMs: number }) {
+  /** When each piece of garbage was first seen. Its ID includes the revisions, so a write starts the period again. */
+  let seenAtMs = new Map<string, number>()
 
-export function createGarbageCollector({
-  textGraceMs,
-  leftoverGraceMs,
-}: {
-  readonly textGraceMs: number
-  readonly leftoverGraceMs: number
-}): GarbageCollector {
-  let texts = new Map<string, { readonly revision: Revision; readonly sinceMs: number }>()
-  let leftovers = new Map<string, { readonly keys: string; readonly sinceMs: number }>()
   return {
-    due(view, nowMs) {
-      const due: Garbage[] = []
-      const nextTexts: typeof texts = new Map()
-      for (const [hash, revision] of view.unreferencedTexts) {
-        const known = texts.get(hash)
-        const sinceMs = known?.revision === revision ? known.sinceMs : nowMs
-        nextTexts.set(hash, { revision, sinceMs })
-        if (nowMs - sinceMs >= textGraceMs) due.push({ kind: 'text', hash, revision })
-      }
-      const nextLeftovers: typeof leftovers = new Map()
-      for (const [unit, { keys }] of view.leftovers) {
-        const known = leftovers.get(unit)
-        const named = keys.map(({ key, revision }) => `${key} ${revision}`).join('\n')
-        const sinceMs = known?.keys === named ? known.sinceMs : nowMs
-        nextLeftovers.set(unit, { keys: named, sinceMs })
-        if (nowMs - sinceMs >= leftoverGraceMs) due.push({ kind: 'leftovers', unit, keys })
-      }
-      texts = nextTexts
-      leftovers = nextLeftovers
-      return due
+    /** The garbage whose grace period is over. */
+    due(view: ClusterView, nowMs: number): readonly Garbage[] {
+      const before = seenAtMs
+      seenAtMs = new Map()
+      return [
+        ...Array.from(view.unreferencedTexts, ([hash, revision]): Garbage => ({ kind: 'text', hash, revision })),
+        ...Array.from(view.leftovers, ([unit, { keys }]): Garbage => ({ kind: 'leftovers', unit, keys })),
+      ].filter((garbage) => {
+        const id = garbage.kind === 'text' ? `${garbage.hash} ${garbage.revision}` : JSON.stringify(garbage.keys)
+        const sinceMs = before.get(id) ?? nowMs
+        seenAtMs.set(id, sinceMs)
+        return nowMs - sinceMs >= (garbage.kind === 'text' ? grace.textGraceMs : grace.leftoverGraceMs)
+      })
     },
   }
 }

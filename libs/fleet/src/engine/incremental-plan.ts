@@ -3,6 +3,7 @@
  * view. The result always equals a plan from scratch, even after failed writes, missed events or changes by other
  * writers. Pure.
  */
+
 import { assert } from '@cluster/prelude'
 import {
   type ClusterChange,
@@ -17,7 +18,8 @@ import {
   type Unit,
   withoutDrained,
 } from '@cluster/scheduler'
-import { type ClusterView, clusterStateOf, plannedMachine } from '../registry/cluster-view.ts'
+import { type ClusterView, clusterStateOf, orphanTargetsOf, plannedMachine } from '../registry/cluster-view.ts'
+import { setOrDelete } from '../registry/snapshot-map.ts'
 import type { ChangedNames } from '../registry/view-reader.ts'
 import type { Yielding } from '../yielding.ts'
 
@@ -28,29 +30,12 @@ export type PlacedUnits = {
   readonly on: ReadonlyMap<string, number>
 }
 
-export type IncrementalPlan = {
-  /** Marks units and machines as changed. The caller must report every change before the next `look`. */
-  readonly note: (touched: ChangedNames) => void
-  /** Takes a new view and counts its placements: only of the changed units, or of all if there is no planner yet. */
-  readonly look: (view: ClusterView) => PlacedUnits
-  /**
-   * Plans the last view, and assumes that the tasks are carried out; any that are not are planned again next time. The
-   * first plan yields, and no other method may be called until it is finished.
-   * @param mayBeAlive unregistered machines that keep their units
-   */
-  readonly plan: (mayBeAlive: ReadonlySet<string>) => Yielding<readonly ClusterTask[]>
-  /** Dry run of `plan`. */
-  readonly preview: (mayBeAlive: ReadonlySet<string>) => readonly ClusterTask[]
-  /** Drops the planner, so that the next plan starts from scratch. */
-  readonly forget: () => void
-}
-
 /** The cluster state that the engine plans: the view without drained machines. */
 export const engineStateOf = (view: ClusterView, mayBeAlive: Iterable<string> = []): ClusterState =>
   withoutDrained(clusterStateOf(view, [...mayBeAlive]))
 
 /** Creates the engine's incremental plan. The planner is built at the first `plan`. */
-export function createIncrementalPlan(policy: Policy): IncrementalPlan {
+export function createIncrementalPlan(policy: Policy) {
   let planner: Planner | undefined
   let view: ClusterView | undefined
   /** The machines as the planner knows them. `away` is a machine that may be alive. */
@@ -63,18 +48,14 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
 
   const count = (machine: string, by: number): void => {
     const units = (unitsOn.get(machine) ?? 0) + by
-    if (units === 0) unitsOn.delete(machine)
-    else unitsOn.set(machine, units)
+    setOrDelete(unitsOn, machine, units === 0 ? undefined : units)
   }
   const notePlace = (unit: string, machine: string | undefined): void => {
     const before = places.get(unit)
     if (before === machine) return
     if (before !== undefined) count(before, -1)
-    if (machine === undefined) places.delete(unit)
-    else {
-      places.set(unit, machine)
-      count(machine, 1)
-    }
+    if (machine !== undefined) count(machine, 1)
+    setOrDelete(places, unit, machine)
   }
 
   const machineChange = (now: ClusterView, id: string, mayBeAlive: ReadonlySet<string>): ClusterChange | undefined => {
@@ -107,10 +88,8 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
   }
 
   /** Orphaned targets affect no other unit, so they are planned separately. */
-  const orphanTasks = ({ leftovers }: ClusterView): readonly ClusterTask[] => {
-    const orphanTargets = [...leftovers].flatMap(([unit, { machine }]) =>
-      machine === undefined ? [] : [{ unit, machine }],
-    )
+  const orphanTasks = (now: ClusterView): readonly ClusterTask[] => {
+    const orphanTargets = orphanTargetsOf(now)
     return orphanTargets.length === 0 ? [] : planCluster({ machines: [], units: [], orphanTargets }, policy).tasks
   }
 
@@ -120,12 +99,14 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
   }
 
   return {
-    note({ units, machines }) {
+    /** Marks units and machines as changed. The caller must report every change before the next `look`. */
+    note({ units, machines }: ChangedNames): void {
       if (planner === undefined) return
       for (const name of units) dirtyUnits.add(name)
       for (const id of machines) dirtyMachines.add(id)
     },
-    look(now) {
+    /** Takes a new view and counts its placements: only of the changed units, or of all if there is no planner yet. */
+    look(now: ClusterView): PlacedUnits {
       if (planner === undefined) {
         places.clear()
         unitsOn.clear()
@@ -136,7 +117,8 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
       }
       return { count: places.size, on: unitsOn }
     },
-    preview(mayBeAlive) {
+    /** Dry run of `plan`. */
+    preview(mayBeAlive: ReadonlySet<string>): readonly ClusterTask[] {
       const now = lookedAt()
       const tasks =
         planner === undefined
@@ -144,7 +126,12 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
           : planner.attempt(changesFor(now, planner, mayBeAlive)).tasks
       return [...orphanTasks(now), ...tasks]
     },
-    *plan(mayBeAlive) {
+    /**
+     * Plans the last view, and assumes that the tasks are carried out; any that are not are planned again next time. The
+     * first plan yields, and no other method may be called until it is finished.
+     * @param mayBeAlive unregistered machines that keep their units
+     */
+    *plan(mayBeAlive: ReadonlySet<string>): Yielding<readonly ClusterTask[]> {
       const now = lookedAt()
       let tasks: readonly ClusterTask[]
       if (planner === undefined) {
@@ -159,8 +146,8 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
         tasks = planner.applyAll(changes).tasks
         for (const change of changes) {
           if (change.kind === 'put-machine') told.set(change.machine.id, change.machine)
-          else if (change.kind === 'remove-machine' && change.mayBeAlive === true) told.set(change.machine, 'away')
-          else if (change.kind === 'remove-machine') told.delete(change.machine)
+          else if (change.kind === 'remove-machine')
+            setOrDelete(told, change.machine, change.mayBeAlive ? 'away' : undefined)
         }
       }
       dirtyMachines.clear()
@@ -168,7 +155,8 @@ export function createIncrementalPlan(policy: Policy): IncrementalPlan {
       for (const { unit } of tasks) dirtyUnits.add(unit)
       return [...orphanTasks(now), ...tasks]
     },
-    forget() {
+    /** Drops the planner, so that the next plan starts from scratch. */
+    forget(): void {
       planner = undefined
       view = undefined
       told = new Map()

@@ -27,6 +27,11 @@ export type CopyResult = {
   readonly removed: number
 }
 
+const migrationFailed = (message: string, hint: string, cause?: unknown): FleetError =>
+  new FleetError('fleet/migration-failed', message, { hint, cause })
+const storeInUse = (message: string, hint: string): FleetError =>
+  new FleetError('fleet/store-in-use', message, { hint })
+
 const heldVersion = String(migrationEngineVersion)
 
 /** Maximum number of copy passes while the source keeps changing. */
@@ -57,9 +62,8 @@ export async function copyState(migration: Migration, signal?: AbortSignal): Pro
     written += puts.length
     removed += deletes.length
   }
-  throw new FleetError('fleet/migration-failed', `the state changed ${passesMax} times while it was copied`, {
-    hint: 'try again when fewer units are submitted or moved',
-  })
+  const hint = 'try again when fewer units are submitted or moved'
+  throw migrationFailed(`the state changed ${passesMax} times while it was copied`, hint)
 }
 
 /**
@@ -80,14 +84,8 @@ export async function switchStore(migration: Migration, signal?: AbortSignal): P
     // If an earlier switch has paused the engines, leave them paused: some daemons may already use the new store.
     const isReleased = before?.value !== heldVersion && (await release(from, keyspace).catch(() => false))
     if (isReleased) throw error
-    throw new FleetError(
-      'fleet/migration-failed',
-      'the last copy failed, and the engines of the old store still wait',
-      {
-        hint: 'try again; to stay with the old store: kvctl migrate --finish NEW OLD',
-        cause: error,
-      },
-    )
+    const hint = 'try again; to stay with the old store: kvctl migrate --finish NEW OLD'
+    throw migrationFailed('the last copy failed, and the engines of the old store still wait', hint, error)
   }
 }
 
@@ -130,43 +128,33 @@ export async function finishMigration(
  * Pauses engines in the target, so that none acts on a partial copy. This also marks the target as a copy that may be
  * overwritten.
  */
-async function claimTarget(migration: Migration, signal: AbortSignal | undefined): Promise<void> {
+async function claimTarget(migration: Migration, signal?: AbortSignal): Promise<void> {
   const { to, keyspace, prefixes } = migration
   const overlapping = prefixes.find(
     (one) => one === keyspace.prefix || isBelow(one, keyspace.prefix) || isBelow(keyspace.prefix, one),
   )
   if (overlapping !== undefined) {
-    throw new FleetError('fleet/migration-failed', `${overlapping} overlaps fleet's own keys in ${keyspace.prefix}`, {
-      hint: 'name other prefixes; those of fleet are always copied',
-    })
+    const hint = 'name other prefixes; those of fleet are always copied'
+    throw migrationFailed(`${overlapping} overlaps fleet's own keys in ${keyspace.prefix}`, hint)
   }
   const { machines } = clusterOf((await to.range(keyspace.prefix, signal)).entries, keyspace)
   if (machines.size > 0) {
-    throw new FleetError('fleet/store-in-use', `${machines.size} machines use the new store already`, {
-      hint: 'finish the migration, or name a store that no fleetd uses',
-    })
+    const hint = 'finish the migration, or name a store that no fleetd uses'
+    throw storeInUse(`${machines.size} machines use the new store already`, hint)
   }
   const parts = await compare(migration, signal)
   if (parts.every(({ entries }) => entries === 0)) {
-    throw new FleetError('fleet/migration-failed', 'the old store has no state of fleet or flannel', {
-      hint: 'check its address, its API (v2+http://… or v3+http://…) and the prefixes',
-    })
+    const hint = 'check its address, its API (v2+http://… or v3+http://…) and the prefixes'
+    throw migrationFailed('the old store has no state of fleet or flannel', hint)
   }
   const mark = await to.get(keyspace.engineVersion, signal)
   if (mark?.value === heldVersion) return
   const [lost] = parts.flatMap(({ plan }) => plan.lost)
   if (lost !== undefined) {
-    throw new FleetError(
-      'fleet/store-in-use',
-      `the new store has another value in ${lost}, and not from an earlier copy`,
-      {
-        hint: 'name an empty store, or remove what is not needed there',
-      },
-    )
+    const hint = 'name an empty store, or remove what is not needed there'
+    throw storeInUse(`the new store has another value in ${lost}, and not from an earlier copy`, hint)
   }
-  if (await isSameStore(migration, signal)) {
-    throw new FleetError('fleet/store-in-use', 'both addresses lead to the same store', { hint: 'name two stores' })
-  }
+  if (await isSameStore(migration, signal)) throw storeInUse('both addresses lead to the same store', 'name two stores')
   await to.put(keyspace.engineVersion, heldVersion, { signal })
 }
 
@@ -174,10 +162,7 @@ async function claimTarget(migration: Migration, signal: AbortSignal | undefined
  * Writes a probe key to the target and looks for it in the source. Daemons ignore the key and it has a TTL, so a crash
  * here is harmless.
  */
-async function isSameStore(
-  { from, to, keyspace, clock }: Migration,
-  signal: AbortSignal | undefined,
-): Promise<boolean> {
+async function isSameStore({ from, to, keyspace, clock }: Migration, signal?: AbortSignal): Promise<boolean> {
   const [key, value] = [`${keyspace.prefix}/engine/migration`, String(clock.nowMs())]
   await to.put(key, value, { ttlSeconds: 60, signal })
   const found = await from.get(key, signal)
@@ -185,7 +170,7 @@ async function isSameStore(
   return found?.value === value
 }
 
-async function compare({ from, to, keyspace, prefixes }: Migration, signal: AbortSignal | undefined) {
+async function compare({ from, to, keyspace, prefixes }: Migration, signal?: AbortSignal) {
   const read = async (store: Kv, prefix: Key): Promise<readonly KvEntry[]> => {
     const { entries } = await store.range(prefix, signal)
     return prefix === keyspace.prefix ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
@@ -208,7 +193,7 @@ function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
 }
 
 /** Waits until the engine lease has expired. A paused engine may finish its plan, but no longer renews the lease. */
-async function engineStandsDown({ from, keyspace, clock }: Migration, signal: AbortSignal | undefined): Promise<void> {
+async function engineStandsDown({ from, keyspace, clock }: Migration, signal?: AbortSignal): Promise<void> {
   const untilMs = clock.monotonicMs() + 60_000
   for (;;) {
     const lease = await from.get(keyspace.engineLease, signal)
@@ -217,9 +202,8 @@ async function engineStandsDown({ from, keyspace, clock }: Migration, signal: Ab
     if (clock.monotonicMs() > untilMs) break
     await clock.sleep(500, signal)
   }
-  throw new FleetError('fleet/migration-failed', 'an engine of the old store does not stop placing units', {
-    hint: 'look for a fleetd that cannot read the store, restart it, and try again',
-  })
+  const hint = 'look for a fleetd that cannot read the store, restart it, and try again'
+  throw migrationFailed('an engine of the old store does not stop placing units', hint)
 }
 
 /** Resumes the engines by deleting the version key. The next engine writes its own version. */

@@ -2,53 +2,14 @@
  * The API's writes to the registry. A change of several keys is ordered so that readers never see it half done. Source:
  * docs/rules/fleet.md §4, traps 2, 3, 7.
  */
-import type { Conflict, Kv, Revision } from '@cluster/kv'
-import type { Result } from '@cluster/prelude'
+import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
 import type { RegistryOrder } from './cluster-view.ts'
 import { type AccessRules, type Cordon, decodeAccess, type StoredOrder } from './codec.ts'
-import { createKeyClient, type KeyClient } from './key-client.ts'
+import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type UnitContent = { readonly name: string /** 40 hex digits. */; readonly hash: string; readonly text: string }
-
-export type ApiWrites = {
-  /** Single keys, for reads and writes that need no particular order. */
-  readonly keys: KeyClient<'api'>
-  /** Creates a unit. Its object is written last, because readers ignore the other keys until it exists. */
-  readonly createUnit: (content: UnitContent, targetState: TargetState, signal?: AbortSignal) => Promise<void>
-  /** Replaces the text and target state of an existing unit. */
-  readonly replaceUnit: (content: UnitContent, targetState: TargetState, signal?: AbortSignal) => Promise<void>
-  readonly setTargetState: (unit: string, targetState: TargetState, signal?: AbortSignal) => Promise<void>
-  /**
-   * Writes an order for one machine, or for all that have the unit. Returns a conflict if another order was written to
-   * the same key meanwhile.
-   * @param before the order that the key is expected to hold
-   */
-  readonly giveOrder: (
-    unit: string,
-    order: RegistryOrder,
-    before: StoredOrder | undefined,
-    signal?: AbortSignal,
-  ) => Promise<Result<Revision, Conflict>>
-  /**
-   * Deletes all keys of the unit except its text, which other units may share. Does nothing if the unit does not exist.
-   */
-  readonly destroyUnit: (unit: string, signal?: AbortSignal) => Promise<void>
-  /** Sets one dynamic metadata value. `''` hides the value from the machine's own configuration. */
-  readonly setMetadata: (machine: string, name: string, value: string, signal?: AbortSignal) => Promise<void>
-  /** Cordons a machine, whether it is registered or not; `undefined` uncordons it. */
-  readonly setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) => Promise<void>
-  /** Lets units leave these lost machines for ten minutes at most. */
-  readonly releaseBrake: (machines: readonly string[], signal?: AbortSignal) => Promise<void>
-  /** Stores a password hash. It takes effect when `changeAccess` assigns its ID to a user. */
-  readonly addPassword: (id: string, hash: string) => Promise<void>
-  /**
-   * Updates the access rules with a compare-and-set loop, and deletes the password hashes that are no longer used.
-   * @param change is called again with the new rules after a conflict
-   */
-  readonly changeAccess: (change: (rules: AccessRules) => AccessRules, signal?: AbortSignal) => Promise<void>
-}
 
 /** TTL of a brake release. The engine deletes it earlier, when no released machine has units left. */
 export const releaseTtlSeconds = 600
@@ -56,73 +17,77 @@ export const releaseTtlSeconds = 600
 /** Orders expire, so that a machine that returns after a long outage does not carry out stale ones. */
 const orderTtlSeconds = 30
 
-export function createApiWrites(kv: Kv, keyspace: Keyspace): ApiWrites {
+export function createApiWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'api')
   /** Stores the text under its hash, unless that key exists: the same hash means the same text. */
-  const writeText = (content: UnitContent, signal: AbortSignal | undefined): Promise<Result<Revision, Conflict>> =>
-    keys.unitText(content.hash).put(content.text, { onlyIf: { kind: 'absent' }, signal })
+  const writeText = ({ hash, text }: UnitContent, signal?: AbortSignal) =>
+    keys.unitText(hash).put(text, { onlyIf: { kind: 'absent' }, signal })
 
   /**
    * Writes an existing text again after the object that refers to it. The garbage collector may just have deleted the
    * text or be about to; the new revision restores it and makes the collector's conditional delete fail.
    */
-  const keepText = async (content: UnitContent, signal: AbortSignal | undefined): Promise<void> => {
-    await keys.unitText(content.hash).put(content.text, { signal })
-  }
+  const keepText = ({ hash, text }: UnitContent, signal?: AbortSignal) => keys.unitText(hash).put(text, { signal })
 
-  const writeObject = async (content: UnitContent, signal: AbortSignal | undefined): Promise<void> => {
-    await keys.jobObject(content.name).put(content, { signal })
-  }
-
-  const setTargetState = async (
-    unit: string,
-    targetState: TargetState,
-    signal: AbortSignal | undefined,
-  ): Promise<void> => {
+  const setTargetState = async (unit: string, targetState: TargetState, signal?: AbortSignal): Promise<void> => {
     // Clear `ended`, so that the unit runs again when it is next launched.
     if (targetState !== 'launched') await keys.ended(unit).delete({ signal })
     await keys.targetState(unit).put(targetState, { signal })
   }
 
   return {
+    /** Single keys, for reads and writes that need no particular order. */
     keys,
-    async createUnit(content, targetState, signal) {
+    /** Creates a unit. Its object is written last, because readers ignore the other keys until it exists. */
+    async createUnit(content: UnitContent, targetState: TargetState, signal?: AbortSignal): Promise<void> {
       const [written] = await Promise.all([
         writeText(content, signal),
         // Write the target state before the object, so that no reader sees the unit without one (trap 7).
         setTargetState(content.name, targetState, signal),
       ])
-      await writeObject(content, signal)
+      await keys.jobObject(content.name).put(content, { signal })
       if (!written.ok) await keepText(content, signal)
     },
-    async replaceUnit(content, targetState, signal) {
+    /** Replaces the text and target state of an existing unit. */
+    async replaceUnit(content: UnitContent, targetState: TargetState, signal?: AbortSignal): Promise<void> {
       const written = await writeText(content, signal)
-      await writeObject(content, signal)
+      await keys.jobObject(content.name).put(content, { signal })
       await setTargetState(content.name, targetState, signal)
       if (!written.ok) await keepText(content, signal)
     },
     setTargetState,
-    giveOrder(unit, { machine, ...order }, before, signal) {
+    /**
+     * Writes an order for one machine, or for all that have the unit. Returns a conflict if another order was written to
+     * the same key meanwhile.
+     * @param before the order that the key is expected to hold
+     */
+    giveOrder(
+      unit: string,
+      { machine, ...order }: RegistryOrder,
+      before: StoredOrder | undefined,
+      signal?: AbortSignal,
+    ) {
       const key = keys.order(unit, machine)
       return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     },
-    async destroyUnit(unit, signal) {
-      await kv.deletePrefix(keyspace.job(unit), signal)
-    },
-    async setMetadata(machine, name, value, signal) {
-      await keys.machineMetadata(machine, name).put(value, { signal })
-    },
-    async setCordon(machine, cordon, signal) {
-      if (cordon === undefined) await keys.cordon(machine).delete({ signal })
-      else await keys.cordon(machine).put(cordon, { signal })
-    },
-    async releaseBrake(machines, signal) {
-      await keys.brakeRelease().put({ machines }, { ttlSeconds: releaseTtlSeconds, signal })
-    },
-    async addPassword(id, hash) {
-      await keys.password(id).put(hash)
-    },
-    async changeAccess(change, signal) {
+    /**
+     * Deletes all keys of the unit except its text, which other units may share. Does nothing if the unit does not exist.
+     */
+    destroyUnit: (unit: string, signal?: AbortSignal) => kv.deletePrefix(keyspace.job(unit), signal),
+    /** Sets one dynamic metadata value. `''` hides the value from the machine's own configuration. */
+    setMetadata: (machine: string, name: string, value: string, signal?: AbortSignal) =>
+      keys.machineMetadata(machine, name).put(value, { signal }),
+    /** Cordons a machine, whether it is registered or not; `undefined` uncordons it. */
+    setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) =>
+      keys.cordon(machine).set(cordon, { signal }),
+    /** Lets units leave these lost machines for ten minutes at most. */
+    releaseBrake: (machines: readonly string[], signal?: AbortSignal) =>
+      keys.brakeRelease().put({ machines }, { ttlSeconds: releaseTtlSeconds, signal }),
+    /**
+     * Updates the access rules with a compare-and-set loop, and deletes the password hashes that are no longer used.
+     * @param change is called again with the new rules after a conflict
+     */
+    async changeAccess(change: (rules: AccessRules) => AccessRules, signal?: AbortSignal): Promise<void> {
       for (;;) {
         const value = (await kv.get(keyspace.access, signal))?.value
         const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)

@@ -20,16 +20,9 @@ export type ClaimOutcome =
   /** `machine` is the holder. It is absent if the attempt failed and no holder is known. */
   | { readonly kind: 'taken'; readonly machine?: string }
 
-export type ClaimWrites = {
-  readonly take: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<ClaimOutcome>
-  /** Renews the claim's TTL. Resolves to `false` if the claim is gone. */
-  readonly renew: (claim: Claim, ttlSeconds: number, signal: AbortSignal) => Promise<boolean>
-  readonly release: (claim: Claim, signal: AbortSignal) => Promise<void>
-}
-
 const textOf = ({ bootId, token }: Claim): string => `${bootId} ${token}`
 
-export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
+export function createClaimWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'agent')
   const keyOf = ({ unit, machine }: Claim) => keys.claim(unit, machine)
 
@@ -40,13 +33,12 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
       return meaning.machine === own.machine && value.startsWith(`${own.bootId} `) ? [] : [meaning.machine]
     })[0]
 
-  const release: ClaimWrites['release'] = async (claim, signal) => {
-    await keyOf(claim).delete({ onlyIf: keyOf(claim).holds(textOf(claim)), signal })
-  }
+  const release = (claim: Claim, signal: AbortSignal) =>
+    keyOf(claim).delete({ onlyIf: keyOf(claim).holds(textOf(claim)), signal })
 
   return {
     release,
-    async take(claim, ttlSeconds, signal) {
+    async take(claim: Claim, ttlSeconds: number, signal: AbortSignal): Promise<ClaimOutcome> {
       const before = await kv.range(keyspace.claims(claim.unit), signal)
       const holder = rivalAmong(before.entries, claim)
       if (holder !== undefined) return { kind: 'taken', machine: holder }
@@ -63,6 +55,8 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace): ClaimWrites {
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
     },
-    renew: async (claim, ttlSeconds, signal) => (await keyOf(claim).refresh(textOf(claim), ttlSeconds, signal)).ok,
+    /** Renews the claim's TTL. Resolves to `false` if the claim is gone. */
+    renew: async (claim: Claim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> =>
+      (await keyOf(claim).refresh(textOf(claim), ttlSeconds, signal)).ok,
   }
 }

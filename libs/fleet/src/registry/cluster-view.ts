@@ -3,18 +3,20 @@
  * out and listed in `problems`. A unit whose text cannot be read never counts as removed. Source: docs/rules/fleet.md
  * §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
  */
-import type { Key, Revision } from '@cluster/kv'
-import type { ClusterState, Machine, TargetState, Unit } from '@cluster/scheduler'
+
+import type { Key, KvEntry, Revision } from '@cluster/kv'
+import type { ClusterState, Machine, Placement, TargetState, Unit } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import type {
-  BrakeRecord,
-  BrakeRelease,
-  Cordon,
-  EndedRun,
-  EngineLease,
-  MachineObject,
-  StoredOrder,
-  UnitState,
+import {
+  type BrakeRecord,
+  type BrakeRelease,
+  type Cordon,
+  decodeLease,
+  type EndedRun,
+  type EngineLease,
+  type MachineObject,
+  type StoredOrder,
+  type UnitState,
 } from './codec.ts'
 import type { Records } from './keys.ts'
 
@@ -48,6 +50,8 @@ export type RegistryLease = EngineLease & { readonly revision: Revision; readonl
 /** A key with the revision of its last write. */
 export type KeyRevision = { readonly key: Key; readonly revision: Revision }
 
+type Leftovers = { readonly machine?: string | undefined; readonly keys: readonly KeyRevision[] }
+
 export type RegistryProblem = { readonly key: Key; readonly problem: string }
 
 export type ClusterView = {
@@ -55,10 +59,7 @@ export type ClusterView = {
   readonly units: ReadonlyMap<string, RegistryUnit>
   readonly unreadableUnits: ReadonlyMap<string, UnreadableUnit>
   /** For each unit name without an object, the keys that remain under `job/`. */
-  readonly leftovers: ReadonlyMap<
-    string,
-    { readonly machine?: string | undefined; readonly keys: readonly KeyRevision[] }
-  >
+  readonly leftovers: ReadonlyMap<string, Leftovers>
   readonly machines: ReadonlyMap<string, RegistryMachine>
   /** Metadata that was set through the API, also for unregistered machines. An empty value hides a configured one. */
   readonly dynamicMetadata: ReadonlyMap<string, Readonly<Record<string, string>>>
@@ -82,6 +83,8 @@ export type ClusterView = {
   readonly problems: readonly RegistryProblem[]
 }
 
+type StatesView = Pick<ClusterView, 'states' | 'machines'>
+
 /** Merges dynamic metadata over configured metadata. An empty dynamic value removes the key. */
 export function overlayMetadata(
   configured: Readonly<Record<string, string>>,
@@ -96,9 +99,7 @@ export function overlayMetadata(
  * @param unconfirmedMachines machines that are not registered but may be alive
  */
 export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly string[] = []): ClusterState {
-  const orphanTargets = [...view.leftovers].flatMap(([unit, { machine }]) =>
-    machine === undefined ? [] : [{ unit, machine }],
-  )
+  const orphanTargets = orphanTargetsOf(view)
   return {
     machines: [...view.machines.values()].map(plannedMachine),
     units: [...view.units.values()],
@@ -116,21 +117,24 @@ export const plannedMachine = ({ id, effectiveMetadata, cordon }: RegistryMachin
 })
 
 /** The states of a unit on all registered machines. States from lost machines are ignored. */
-export function statesOf(
-  { states, machines }: Pick<ClusterView, 'states' | 'machines'>,
-  unit: string,
-): readonly UnitState[] {
-  const said = [...(states.get(unit)?.values() ?? [])]
-  return said.filter(({ machine }) => machines.has(machine))
-}
+export const statesOf = ({ states, machines }: StatesView, unit: string): readonly UnitState[] =>
+  [...(states.get(unit)?.values() ?? [])].filter(({ machine }) => machines.has(machine))
 
 /**
  * The unit's `currentState`, as fleet computes it. `launched` means that its machine publishes a heartbeat and a state
  * for it, not that systemd calls it active. A unit that failed to load is `inactive`.
  */
-export function currentStateOf(view: Pick<ClusterView, 'states' | 'machines'>, unit: RegistryUnit): TargetState {
+export function currentStateOf(view: StatesView, unit: RegistryUnit): TargetState {
   const state = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine)
   if (state === undefined) return 'inactive'
   if (unit.heartbeat === unit.machine) return 'launched'
   return state.loadState === 'error' ? 'inactive' : 'loaded'
 }
+
+/** The targets of units that do not exist. */
+export const orphanTargetsOf = ({ leftovers }: ClusterView): readonly Placement[] =>
+  [...leftovers].flatMap(([unit, { machine }]) => (machine === undefined ? [] : [{ unit, machine }]))
+
+/** Decodes the entry of the engine lease, if there is one. */
+export const leaseOf = (entry: KvEntry | undefined): RegistryLease | undefined =>
+  entry && { ...decodeLease(entry.value), revision: entry.revision, ttlSeconds: entry.ttlSeconds }

@@ -3,29 +3,41 @@
  * match names case-insensitively as Go does, and return an error instead of throwing. `stored-value.ts` sanitizes the
  * fields. Source: docs/rules/fleet.md §4 "Unit state JSON", "Reading rules", "Old registries".
  */
+
 import type { UnitOrder, UnitReason, UnitReport } from '@cluster/fleet-api'
 import { encodeReport } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
-import { err, ok, type Result } from '@cluster/prelude'
+import { map, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file'
+import * as v from 'valibot'
 import {
-  asObject,
+  booleanField,
+  countField,
   type DecodeError,
+  goStruct,
   isOrderId,
-  lowerCaseFields,
-  parseReport,
-  readFields,
+  lenient,
+  lineField,
+  linesField,
+  metadataField,
+  objectAsMap,
+  parseStored,
   registryLimits,
-  sanitizeCount,
+  reportField,
   sanitizeLine,
-  sanitizeLines,
   sanitizeReport,
-  sanitizeTime,
-  textsOf,
+  timeField,
 } from './stored-value.ts'
 
-export type JobObject = { readonly name: string /** 40 hex digits. */; readonly hash: string }
+type Decoded<Value> = Result<Value, DecodeError>
+
+const notAHash = '"UnitHash" is not a list of 20 bytes'
+const isByte = (value: unknown): boolean => typeof value === 'number' && (value & 0xff) === value
+const requiredText = (message: string) => v.pipe(v.string(message), v.nonEmpty(message))
+
+/** A unit's name, and the hash of its text in 40 hex digits. */
+export type JobObject = { readonly name: string; readonly hash: string }
 
 /** The value that a machine publishes under its machine key. */
 export type MachineObject = {
@@ -58,11 +70,10 @@ export type UnitState = {
   readonly report?: UnitReport | undefined
 }
 
-export type EngineLease = {
-  readonly machine: string
-  /** The engine's version. 0 is a lease from before versions existed, which a newer engine may take over. */
-  readonly version: number
-}
+const leaseSchema = goStruct({ machineId: lineField, version: countField })
+
+/** The holder of the engine lease. Version 0 is from before versions existed, and a newer engine may take it over. */
+export type EngineLease = { readonly machine: string; readonly version: number }
 
 /** The users and roles of the API. Not in fleet. */
 export type AccessRules = {
@@ -71,14 +82,20 @@ export type AccessRules = {
   readonly users: ReadonlyMap<string, AccessUser>
 }
 
-export type AccessUser = {
+const userSchema = v.object({
   /** Role names, as `fleetRules` of `@cluster/auth` defines them. */
-  readonly roles: readonly string[]
+  roles: v.fallback(linesField(), []),
   /** SHA-256 of the user's token, in hex digits. */
-  readonly tokenHash?: string | undefined
+  tokenHash: lenient(v.string()),
   /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
-  readonly passwordId?: string | undefined
-}
+  passwordId: lenient(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
+})
+const accessSchema = goStruct({
+  on: v.fallback(v.boolean(), true),
+  users: objectAsMap(v.fallback(userSchema, { roles: [] })),
+})
+
+export type AccessUser = v.InferOutput<typeof userSchema>
 
 /** Encodes the value of `access/rules`. */
 export const encodeAccess = ({ isOn, users }: AccessRules): string =>
@@ -94,93 +111,67 @@ export const encodeAccess = ({ isOn, users }: AccessRules): string =>
  */
 export function decodeAccess(value: string | undefined): AccessRules {
   if (value === undefined) return { isOn: false, users: new Map() }
-  const fields = readFields(value)
-  if (!fields.ok) return { isOn: true, users: new Map() }
-  const users = Object.entries(asObject(fields.value.get('users'))).map(([name, stored]): [string, AccessUser] => {
-    const { roles, tokenHash, passwordId } = asObject(stored)
-    return [
-      name,
-      {
-        roles: sanitizeLines(roles) ?? [],
-        tokenHash: typeof tokenHash === 'string' ? tokenHash : undefined,
-        passwordId: /^[0-9a-f]{32}$/.exec(sanitizeLine(passwordId))?.[0],
-      },
-    ]
-  })
-  return { isOn: fields.value.get('on') !== false, users: new Map(users) }
+  const rules = parseStored(accessSchema, value)
+  return rules.ok ? { isOn: rules.value.on, users: rules.value.users } : { isOn: true, users: new Map() }
 }
 
 /** Encodes the value of `unit/HASH`. */
 export const encodeUnitText = (text: string): string => renderGoJson({ Raw: text })
 
-export function decodeUnitText(value: string): Result<string, DecodeError> {
-  const fields = readFields(value, registryLimits.unitLengthMax)
-  if (!fields.ok) return fields
-  const text = fields.value.get('raw')
-  return typeof text === 'string' ? ok(text) : err({ message: '"Raw" is missing or no text' })
-}
+const unitTextSchema = goStruct({ raw: v.string('"Raw" is missing or no text') })
+
+export const decodeUnitText = (value: string): Decoded<string> =>
+  map(parseStored(unitTextSchema, value, registryLimits.unitLengthMax), ({ raw }) => raw)
 
 /** Encodes the value of `job/N/object`. */
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
-export function decodeJobObject(value: string): Result<JobObject, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const name = fields.value.get('name')
-  if (typeof name !== 'string' || name === '') return err({ message: '"Name" is missing or no text' })
-  const bytes = fields.value.get('unithash')
-  if (!Array.isArray(bytes) || bytes.length !== 20 || !bytes.every(isByte)) {
-    return err({ message: '"UnitHash" is not a list of 20 bytes' })
-  }
-  return ok({ name, hash: bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('') })
-}
+const jobObjectSchema = goStruct({
+  name: requiredText('"Name" is missing or no text'),
+  unitHash: v.custom<number[]>((bytes) => Array.isArray(bytes) && bytes.length === 20 && bytes.every(isByte), notAHash),
+})
 
-const isByte = (value: unknown): value is number =>
-  typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 255
+export const decodeJobObject = (value: string): Decoded<JobObject> =>
+  map(parseStored(jobObjectSchema, value), ({ name, unitHash }) => ({
+    name,
+    hash: unitHash.map((byte) => byte.toString(16).padStart(2, '0')).join(''),
+  }))
 
 /**
  * Encodes the value of `machines/ID/object`, with sorted metadata keys. The original fleet ignores our additional
  * fields.
  */
-export const encodeMachine = ({
-  id,
-  publicIp,
-  metadata,
-  engineDisabled,
-  isAgent,
-  version,
-  hostName,
-  seesSlice,
-}: MachineObject): string =>
+export const encodeMachine = (machine: MachineObject): string =>
   renderGoJson({
-    ID: id,
-    PublicIP: publicIp,
-    Metadata: Object.fromEntries(Object.entries(metadata).sort(([a], [b]) => (a < b ? -1 : 1))),
-    Capabilities: { DISABLE_ENGINE: engineDisabled, GRPC: false },
-    Version: version,
-    HostName: hostName,
-    Agent: isAgent || undefined,
-    SeesSlice: seesSlice,
+    ID: machine.id,
+    PublicIP: machine.publicIp,
+    Metadata: Object.fromEntries(Object.entries(machine.metadata).sort(([a], [b]) => (a < b ? -1 : 1))),
+    Capabilities: { DISABLE_ENGINE: machine.engineDisabled, GRPC: false },
+    Version: machine.version,
+    HostName: machine.hostName,
+    Agent: machine.isAgent || undefined,
+    SeesSlice: machine.seesSlice,
   })
 
-export function decodeMachine(value: string): Result<MachineObject, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const id = fields.value.get('id')
-  if (typeof id !== 'string' || id === '') return err({ message: '"ID" is missing or no text' })
-  const hostName = sanitizeLine(fields.value.get('hostname'))
-  return ok({
-    id,
-    ...(hostName === '' ? {} : { hostName }),
-    ...(fields.value.get('agent') === true ? { isAgent: true } : {}),
-    ...(fields.value.get('seesslice') === true && { seesSlice: true }),
-    publicIp: sanitizeLine(fields.value.get('publicip')),
-    metadata: textsOf(fields.value.get('metadata')),
-    engineDisabled: asObject(fields.value.get('capabilities'))['DISABLE_ENGINE'] === true,
-    version: sanitizeLine(fields.value.get('version')),
-  })
-}
+const machineSchema = goStruct({
+  id: requiredText('"ID" is missing or no text'),
+  publicIp: lineField,
+  metadata: metadataField,
+  capabilities: lenient(v.object({ DISABLE_ENGINE: booleanField })),
+  version: lineField,
+  hostName: lineField,
+  agent: lenient(v.literal(true)),
+  seesSlice: lenient(v.literal(true)),
+})
+
+export const decodeMachine = (value: string): Decoded<MachineObject> =>
+  map(parseStored(machineSchema, value), ({ capabilities, hostName, agent, ...machine }) => ({
+    ...machine,
+    hostName: hostName || undefined,
+    isAgent: agent,
+    engineDisabled: capabilities?.DISABLE_ENGINE === true,
+  }))
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export const encodeUnitState = ({ loadState, activeState, subState, machine, hash, report }: UnitState): string =>
@@ -193,21 +184,22 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     report: report === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
+const unitStateSchema = goStruct({
+  loadState: lineField,
+  activeState: lineField,
+  subState: lineField,
+  machineState: goStruct({ id: lineField }),
+  unitHash: lineField,
+  report: reportField,
+})
+
 /** Decodes a unit state. `machine` is `''` if the value names none. */
-export function decodeUnitState(value: string): Result<UnitState, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const machine = lowerCaseFields(asObject(fields.value.get('machinestate'))).get('id')
-  const report = parseReport(fields.value.get('report'))
-  return ok({
-    loadState: sanitizeLine(fields.value.get('loadstate')),
-    activeState: sanitizeLine(fields.value.get('activestate')),
-    subState: sanitizeLine(fields.value.get('substate')),
-    machine: sanitizeLine(machine),
-    hash: sanitizeLine(fields.value.get('unithash')),
-    report,
-  })
-}
+export const decodeUnitState = (value: string): Decoded<UnitState> =>
+  map(parseStored(unitStateSchema, value), ({ machineState, unitHash, ...state }) => ({
+    ...state,
+    machine: machineState.id,
+    hash: unitHash,
+  }))
 
 /** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */
 export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
@@ -215,17 +207,12 @@ export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
 /** Encodes the value of `job/N/order` and `job/N/order-ID`. */
 export const encodeOrder = ({ id, kind }: StoredOrder): string => renderGoJson({ id, kind })
 
-export function decodeOrder(value: string): Result<StoredOrder, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const id = fields.value.get('id')
-  const kind = fields.value.get('kind')
-  if (typeof id !== 'string' || !isOrderId(id)) return err({ message: '"id" is missing or no time' })
-  if (kind !== 'start' && kind !== 'stop' && kind !== 'restart') {
-    return err({ message: '"kind" is none of start, stop, restart' })
-  }
-  return ok({ id, kind })
-}
+const orderSchema = goStruct({
+  id: v.custom<string>((id) => typeof id === 'string' && isOrderId(id), '"id" is missing or no time'),
+  kind: v.picklist(['start', 'stop', 'restart'], '"kind" is none of start, stop, restart'),
+})
+
+export const decodeOrder = (value: string): Decoded<StoredOrder> => parseStored(orderSchema, value)
 
 /** Records that a unit has exited by itself, so that it does not run again when it moves. Not in fleet. */
 export type EndedRun = {
@@ -252,20 +239,19 @@ export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): 
       report.reason === undefined && report.order === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
-export function decodeEndedRun(value: string): Result<EndedRun, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const hash = sanitizeLine(fields.value.get('hash'))
-  if (hash === '') return err({ message: '"hash" is missing or no text' })
-  const { reason, order } = parseReport(fields.value.get('report')) ?? {}
-  return ok({
-    machine: sanitizeLine(fields.value.get('machine')),
-    bootId: sanitizeLine(fields.value.get('bootid')),
-    hash,
-    reason,
-    order,
-  })
-}
+const endedRunSchema = goStruct({
+  machine: lineField,
+  bootId: lineField,
+  hash: v.pipe(lineField, v.nonEmpty('"hash" is missing or no text')),
+  report: reportField,
+})
+
+export const decodeEndedRun = (value: string): Decoded<EndedRun> =>
+  map(parseStored(endedRunSchema, value), ({ report, ...run }) => ({
+    ...run,
+    reason: report?.reason,
+    order: report?.order,
+  }))
 
 /** The version of this engine. If the registry has a higher one, this engine does not schedule. */
 export const engineVersion = 1
@@ -279,55 +265,40 @@ export const encodeLease = ({ machine, version }: EngineLease): string =>
 
 /** A value that is no JSON object is the bare machine ID of an engine without a version. */
 export function decodeLease(value: string): EngineLease {
-  const fields = readFields(value)
-  if (!fields.ok) return { machine: sanitizeLine(value), version: 0 }
-  return { machine: sanitizeLine(fields.value.get('machineid')), version: sanitizeCount(fields.value.get('version')) }
+  const lease = parseStored(leaseSchema, value)
+  if (!lease.ok) return { machine: sanitizeLine(value), version: 0 }
+  return { machine: lease.value.machineId, version: lease.value.version }
 }
 
-/** Marks a machine as unschedulable. Not in fleet. */
-export type Cordon = {
-  /** Whether the machine's units are also moved away, as far as they fit elsewhere. */
-  readonly drain: boolean
-}
+/** Marks a machine as unschedulable. With `drain`, its units also move away if they fit elsewhere. Not in fleet. */
+export type Cordon = { readonly drain: boolean }
 
 /** Encodes the value of `cordon/ID`. */
 export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
 
-export function decodeCordon(value: string): Result<Cordon, DecodeError> {
-  const fields = readFields(value)
-  return fields.ok ? ok({ drain: fields.value.get('drain') === true }) : fields
-}
+const cordonSchema = goStruct({ drain: booleanField })
 
-/** The published state of the brake while it holds moves back. Not in fleet. */
-export type BrakeRecord = BrakeReason & {
-  /** When the brake began to hold, in milliseconds since 1970. */
-  readonly sinceMs: number
-}
+export const decodeCordon = (value: string): Decoded<Cordon> => parseStored(cordonSchema, value)
+
+/** The published state of the brake while it holds moves back, since `sinceMs` (wall-clock time). Not in fleet. */
+export type BrakeRecord = BrakeReason & { readonly sinceMs: number }
 
 /** Encodes the value of `brake/held`. */
-export const encodeBrakeRecord = ({
-  lostMachines,
-  wouldMove,
-  moved,
-  allowed,
-  placedUnits,
-  sinceMs,
-}: BrakeRecord): string => renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
-
-export function decodeBrakeRecord(value: string): Result<BrakeRecord, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const lostMachines = sanitizeLines(fields.value.get('lostmachines'))
-  if (lostMachines === undefined) return err({ message: '"lostMachines" is not a list of texts' })
-  return ok({
-    lostMachines,
-    wouldMove: sanitizeCount(fields.value.get('wouldmove')),
-    moved: sanitizeCount(fields.value.get('moved')),
-    allowed: sanitizeCount(fields.value.get('allowed')),
-    placedUnits: sanitizeCount(fields.value.get('placedunits')),
-    sinceMs: sanitizeTime(fields.value.get('sincems')),
-  })
+export function encodeBrakeRecord(record: BrakeRecord): string {
+  const { allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove } = record
+  return renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
 }
+
+const brakeRecordSchema = goStruct({
+  lostMachines: linesField('"lostMachines" is not a list of texts'),
+  wouldMove: countField,
+  moved: countField,
+  allowed: countField,
+  placedUnits: countField,
+  sinceMs: timeField,
+})
+
+export const decodeBrakeRecord = (value: string): Decoded<BrakeRecord> => parseStored(brakeRecordSchema, value)
 
 /** An operator's permission to move units off these lost machines despite the brake. Not in fleet. */
 export type BrakeRelease = { readonly machines: readonly string[] }
@@ -335,12 +306,9 @@ export type BrakeRelease = { readonly machines: readonly string[] }
 /** Encodes the value of `brake/release`. */
 export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
 
-export function decodeBrakeRelease(value: string): Result<BrakeRelease, DecodeError> {
-  const fields = readFields(value)
-  if (!fields.ok) return fields
-  const machines = sanitizeLines(fields.value.get('machines'))
-  return machines === undefined ? err({ message: '"machines" is not a list of texts' }) : ok({ machines })
-}
+const brakeReleaseSchema = goStruct({ machines: linesField('"machines" is not a list of texts') })
+
+export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => parseStored(brakeReleaseSchema, value)
 
 /**
  * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is
@@ -354,11 +322,10 @@ export const encodeAssignment = ({ machine, units }: Assignment): string =>
 
 /** Returns `undefined` for an invalid value, which counts as no assignment. */
 export function decodeAssignment(value: string): Assignment | undefined {
-  const fields = readFields(value, registryLimits.unitLengthMax)
-  if (!fields.ok) return undefined
-  const units = Object.entries(asObject(fields.value.get('units'))).filter(([name]) => checkUnitName(name).ok)
-  return {
-    machine: sanitizeCount(fields.value.get('machine')),
-    units: new Map(units.map(([name, at]) => [name, sanitizeCount(at)])),
-  }
+  const assignment = parseStored(assignmentSchema, value, registryLimits.unitLengthMax)
+  if (!assignment.ok) return undefined
+  const { machine, units } = assignment.value
+  return { machine, units: new Map([...units].filter(([name]) => checkUnitName(name).ok)) }
 }
+
+const assignmentSchema = goStruct({ machine: countField, units: objectAsMap(countField) })

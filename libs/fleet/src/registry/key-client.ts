@@ -1,4 +1,5 @@
 /** Typed reads and writes of the keys that `keys.ts` declares: `keys.cordon(machine).put({ drain: true })`. */
+
 import type { Conflict, Kv, Precondition, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import { compileKey, type PathArgs } from './key-path.ts'
@@ -13,6 +14,8 @@ type KeyHandle<Value> = {
   readonly get: (signal?: AbortSignal) => Promise<Value | undefined>
   readonly put: (value: Value, options?: Parameters<Kv['put']>[2]) => Written
   readonly delete: (options?: Parameters<Kv['delete']>[1]) => Written
+  /** `put`, or `delete` for `undefined`. */
+  readonly set: (value: Value | undefined, options?: Parameters<Kv['delete']>[1]) => Written
   /** Renews the TTL without waking any watcher. A conflict if the key is gone or has another value. */
   readonly refresh: (value: Value, ttlSeconds: number, signal?: AbortSignal) => Written
   /** The precondition that the key has this value, or is absent for `undefined`. */
@@ -27,12 +30,8 @@ export type KeyClient<Writer extends KeyWriter> = {
 }
 
 /** A client for the keys of one writer. */
-export function createKeyClient<Writer extends KeyWriter>(
-  kv: Kv,
-  { prefix }: Keyspace,
-  writer: Writer,
-): KeyClient<Writer> {
-  const own = keyDeclarations.filter(([, { writers }]) => writers.includes(writer))
+export function createKeyClient<Writer extends KeyWriter>(kv: Kv, { prefix }: Keyspace, by: Writer): KeyClient<Writer> {
+  const own = keyDeclarations.filter(([, { writers }]) => writers.includes(by))
   const handles = own.map(([name, { path, codec }]) => {
     const keyOf = compileKey(prefix, path)
     return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec)]
@@ -49,6 +48,7 @@ function handleOf(kv: Kv, key: string, { encode, decode }: KeyDeclaration['codec
     },
     put: (value, options) => kv.put(key, encode(value), options),
     delete: (options) => kv.delete(key, options),
+    set: (value, options) => (value === undefined ? kv.delete(key, options) : kv.put(key, encode(value), options)),
     refresh(value, ttlSeconds, signal) {
       const text = encode(value)
       return kv.put(key, text, { isRefresh: true, onlyIf: { kind: 'value', value: text }, ttlSeconds, signal })

@@ -4,48 +4,30 @@
  */
 import type { Kv, KvEntry } from '@cluster/kv'
 import { runYielding } from '../yielding.ts'
-import { type AgentWrites, createAgentWrites } from './agent-writes.ts'
-import { type ApiWrites, createApiWrites } from './api-writes.ts'
-import { type ClaimWrites, createClaimWrites } from './claim-writes.ts'
+import { createAgentWrites } from './agent-writes.ts'
+import { createApiWrites } from './api-writes.ts'
+import { createClaimWrites } from './claim-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type AccessRules, decodeAccess, decodeJobObject } from './codec.ts'
-import { createEngineWrites, type EngineWrites } from './engine-writes.ts'
+import { createEngineWrites } from './engine-writes.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createViewReader } from './view-reader.ts'
 
 /** All methods throw the KvErrors of the store. */
-export type Registry = {
-  /** Reads the whole registry from the store. */
-  readonly readView: (signal?: AbortSignal) => Promise<ClusterView>
-  /** Reads a view of one unit, with its machine, states and orders; `undefined` if there is no such unit. */
-  readonly readUnit: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
-  /**
-   * Reads a view of one unit's states and their machines. Returns `undefined` if the caller must use `readView`: for a
-   * unit on many machines, while the brake holds, and for an unusual name.
-   */
-  readonly readStates: (name: string, signal?: AbortSignal) => Promise<ClusterView | undefined>
-  /** Reads a machine's key; `undefined` if the machine is not registered. */
-  readonly readMachine: (machine: string, signal?: AbortSignal) => Promise<KvEntry | undefined>
-  readonly readAccess: (signal?: AbortSignal) => Promise<AccessRules>
-  /** Returns `''` if there is no such hash. */
-  readonly readPasswordHash: (id: string) => Promise<string>
-  readonly api: ApiWrites
-  readonly engine: EngineWrites
-  readonly agent: AgentWrites
-  readonly claims: ClaimWrites
-}
+export type Registry = ReturnType<typeof createRegistry>
 
 const machineReadsMax = 8
 
 /**
  * Creates the registry on any store. `hasLegacyStates`: also write the `state/N` keys, which old fleet clients read.
  */
-export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}): Registry {
+export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
   const reader = createViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
   let lastRead: Promise<unknown> = Promise.resolve()
   return {
-    async readView(signal) {
+    /** Reads the whole registry from the store. */
+    async readView(signal?: AbortSignal): Promise<ClusterView> {
       const { entries, revision } = await kv.range(keyspace.prefix, signal)
       const read = async (): Promise<ClusterView> => {
         const view = await runYielding(reader.readYielding(entries, revision))
@@ -57,7 +39,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       lastRead = reading
       return await reading
     },
-    async readUnit(name, signal) {
+    /** Reads a view of one unit, with its machine, states and orders; `undefined` if there is no such unit. */
+    async readUnit(name: string, signal?: AbortSignal): Promise<ClusterView | undefined> {
       const job = await kv.range(keyspace.job(name), signal)
       const object = job.entries.find(({ key }) => key === keyspace.jobObject(name))
       if (object === undefined) return undefined
@@ -71,7 +54,11 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       const beside = [text, machine].filter((entry) => entry !== undefined)
       return createViewReader(keyspace).read([...job.entries, ...states.entries, ...beside], job.revision)
     },
-    async readStates(name, signal) {
+    /**
+     * Reads a view of one unit's states and their machines. Returns `undefined` if the caller must use `readView`: for a
+     * unit on many machines, while the brake holds, and for an unusual name.
+     */
+    async readStates(name: string, signal?: AbortSignal): Promise<ClusterView | undefined> {
       if (!/^[a-z\d][\w:.@-]{0,255}$/i.test(name)) return undefined
       const [states, brake] = await Promise.all([
         kv.range(keyspace.unitStates(name), signal),
@@ -87,12 +74,17 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       const entries = [...states.entries, ...machines.filter((entry) => entry !== undefined)]
       return createViewReader(keyspace).read(entries, states.revision)
     },
-    readMachine: (machine, signal) => kv.get(keyspace.machine(machine), signal),
-    readAccess: async (signal) => decodeAccess((await kv.get(keyspace.access, signal))?.value),
-    readPasswordHash: async (id) => (await api.keys.password(id).get()) ?? '',
+    /** Reads a machine's key; `undefined` if the machine is not registered. */
+    readMachine: (machine: string, signal?: AbortSignal): Promise<KvEntry | undefined> =>
+      kv.get(keyspace.machine(machine), signal),
+    readAccess: async (signal?: AbortSignal): Promise<AccessRules> =>
+      decodeAccess((await kv.get(keyspace.access, signal))?.value),
+    /** Returns `''` if there is no such hash. */
+    readPasswordHash: async (id: string): Promise<string> => (await api.keys.password(id).get()) ?? '',
+
     api,
     engine: createEngineWrites(kv, keyspace),
-    agent: createAgentWrites(kv, keyspace, { hasLegacyStates }),
+    agent: createAgentWrites(kv, keyspace, hasLegacyStates),
     claims: createClaimWrites(kv, keyspace),
   }
 }

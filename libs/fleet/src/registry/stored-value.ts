@@ -2,17 +2,14 @@
  * Sanitizes values from the store, which are untrusted. This is the only place that limits their size, checks their
  * types and ranges, and escapes control characters. An invalid value is reported or left out; nothing throws.
  */
+
 import type { UnitReason, UnitReport } from '@cluster/fleet-api'
 import { decodeReport } from '@cluster/fleet-api/internal'
 import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
+import * as v from 'valibot'
 
 /** Why a stored value cannot be decoded. */
 export type DecodeError = { readonly message: string }
-
-/**
- * The fields of a JSON object by lower-case name. As in fleet, the later of two names that differ only in case wins.
- */
-export type StoredFields = ReadonlyMap<string, unknown>
 
 /** Size limits for registry values and names, in UTF-16 code units. docs/operating.md shows these numbers. */
 export const registryLimits = {
@@ -26,61 +23,98 @@ const lineLengthMax = 1000
 const logLinesMax = 10
 const entriesMax = 1000
 
-/** Parses a stored value as a JSON object. */
-export function readFields(
-  value: string,
+/** Parses a stored JSON object with a schema. The error is the message of the first field that is invalid. */
+export function parseStored<Value>(
+  schema: v.GenericSchema<unknown, Value>,
+  text: string,
   lengthMax: number = registryLimits.valueLengthMax,
-): Result<StoredFields, DecodeError> {
-  if (value.length > lengthMax) return err({ message: `${value.length} characters, at most ${lengthMax} are read` })
-  let parsed: unknown
+): Result<Value, DecodeError> {
+  if (text.length > lengthMax) return err({ message: `${text.length} characters, at most ${lengthMax} are read` })
+  let json: unknown
   try {
-    parsed = JSON.parse(value)
+    json = JSON.parse(text)
   } catch {
-    return err({ message: `no JSON: ${excerpt(value)}` })
+    return err({ message: `no JSON: ${excerpt(text)}` })
   }
-  return typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)
-    ? ok(lowerCaseFields(parsed))
-    : err({ message: `no JSON object: ${excerpt(value)}` })
+  if (!isJsonObject(json)) return err({ message: `no JSON object: ${excerpt(text)}` })
+  const parsed = v.safeParse(schema, json, { abortEarly: true })
+  return parsed.success ? ok(parsed.output) : err({ message: parsed.issues[0].message })
 }
 
-export const lowerCaseFields = (value: object): StoredFields =>
-  new Map(Object.entries(value).map(([name, field]) => [name.toLowerCase(), field]))
+/** Whether a parsed JSON value is an object, and not an array or `null`. */
+export const isJsonObject = (json: unknown): json is object =>
+  typeof json === 'object' && json !== null && !Array.isArray(json)
 
-/** The value as one line of limited length with visible control characters; `''` if it is not a string. */
-export function sanitizeLine(value: unknown): string {
-  if (typeof value !== 'string') return ''
-  return visibleControls(value.length > lineLengthMax ? `${value.slice(0, lineLengthMax - 1)}…` : value)
+const entriesOf = (json: unknown): [string, unknown][] => (isJsonObject(json) ? Object.entries(json) : [])
+
+/**
+ * The schema of an object whose field names match in any case, as in fleet; of two such names the later one wins. Any
+ * other value counts as an empty object.
+ */
+export function goStruct<Entries extends v.ObjectEntries>(entries: Entries) {
+  const spellings = new Map(Object.keys(entries).map((name) => [name.toLowerCase(), name]))
+  const absent = Object.fromEntries(Object.keys(entries).map((name) => [name, undefined]))
+  const respell = (json: unknown) => {
+    const fields: Record<string, unknown> = { ...absent }
+    for (const [given, value] of entriesOf(json)) {
+      const name = spellings.get(given.toLowerCase())
+      if (name !== undefined) fields[name] = value
+    }
+    return fields
+  }
+  return v.pipe(v.unknown(), v.transform(respell), v.object(entries))
 }
 
-/** The value if it is a non-negative safe integer, otherwise 0. */
-export const sanitizeCount = (value: unknown): number =>
-  typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : 0
-
-/** The value as milliseconds since 1970; 0 if it is outside the range of `Date`. */
-export const sanitizeTime = (value: unknown): number => (sanitizeCount(value) <= 8.64e15 ? sanitizeCount(value) : 0)
-
-export const asObject = (value: unknown): Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : {}
-
-/** The string fields of an object, sanitized. Other fields are dropped. */
-export const textsOf = (value: unknown): Readonly<Record<string, string>> =>
-  Object.fromEntries(
-    Object.entries(asObject(value))
-      .filter(([, text]) => typeof text === 'string')
-      .slice(0, entriesMax)
-      .map(([name, text]) => [sanitizeLine(name), sanitizeLine(text)]),
+/** The schema of an object as a `Map`. Unlike `v.record` it keeps names such as `constructor`. */
+export const objectAsMap = <Value>(value: v.GenericSchema<unknown, Value>) =>
+  v.pipe(
+    v.unknown(),
+    v.transform((json) => new Map(entriesOf(json))),
+    v.map(v.string(), value),
   )
 
-/** The value as a list of sanitized lines; `undefined` if it is not an array of strings. */
-export const sanitizeLines = (value: unknown): readonly string[] | undefined =>
-  Array.isArray(value) && value.length <= entriesMax && value.every((each) => typeof each === 'string')
-    ? value.map(sanitizeLine)
-    : undefined
+/** The schema of a field that counts as absent if it is invalid. */
+export const lenient = <Schema extends v.GenericSchema>(schema: Schema) => v.fallback(v.optional(schema), undefined)
 
-/** The value as a sanitized unit report; `undefined` if it is not one. */
-export function parseReport(value: unknown): UnitReport | undefined {
-  const report = decodeReport(value)
-  return report && sanitizeReport(report)
+/** A field as one sanitized line; `''` if it is not a string. */
+export const lineField = v.fallback(v.pipe(v.string(), v.transform(sanitizeLine)), '')
+/** A field as a non-negative safe integer; 0 if it is anything else. */
+export const countField = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0)
+/** A field as milliseconds since 1970; 0 if it is outside the range of `Date`. */
+export const timeField = v.fallback(v.pipe(countField, v.maxValue(8.64e15)), 0)
+export const booleanField = v.fallback(v.boolean(), false)
+
+/** A field as a list of sanitized lines. It is invalid, with this message, unless it is a short array of strings. */
+export const linesField = (message?: string) =>
+  v.pipe(
+    v.array(v.pipe(v.string(message), v.transform(sanitizeLine)), message),
+    v.maxLength(entriesMax, message),
+    v.readonly(),
+  )
+
+/** A field as a record of sanitized lines. Entries that are not strings are dropped. */
+export const metadataField = v.pipe(
+  v.unknown(),
+  v.transform((json) => {
+    const lines = entriesOf(json).flatMap(([name, value]) =>
+      typeof value === 'string' ? [[name, value] as const] : [],
+    )
+    return Object.fromEntries(
+      lines.slice(0, entriesMax).map(([name, value]) => [sanitizeLine(name), sanitizeLine(value)]),
+    )
+  }),
+)
+
+/** A field as a sanitized unit report; `undefined` if it is not one. */
+export const reportField = v.pipe(
+  v.unknown(),
+  v.transform(decodeReport),
+  v.transform((report) => report && sanitizeReport(report)),
+)
+
+/** The text as one line of limited length, with visible control characters. */
+export function sanitizeLine(text: string): string {
+  return visibleControls(text.length > lineLengthMax ? `${text.slice(0, lineLengthMax - 1)}…` : text)
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */

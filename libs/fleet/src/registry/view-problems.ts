@@ -1,34 +1,29 @@
 /** Collects the registry keys whose values are invalid, with the reasons. */
+
 import type { Key, KvEntry } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 import type { RegistryProblem } from './cluster-view.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
 import type { DecodeError } from './stored-value.ts'
 
-export type ViewProblems = {
-  /** Sets the problem of a key; `undefined` clears it. */
-  readonly report: (key: Key, problem: string | undefined) => void
-  /** Decodes an entry. On failure it records the problem and returns `undefined`. */
-  readonly usable: <T>(entry: KvEntry, decode: (value: string) => Result<T, DecodeError>) => T | undefined
-  /** All problems, sorted by key. Returns the same array until they change. */
-  readonly list: () => readonly RegistryProblem[]
-}
+export type ViewProblems = ReturnType<typeof createViewProblems>
 
-export function createViewProblems(): ViewProblems {
+export function createViewProblems() {
   const problems = createSnapshotMap<Key, RegistryProblem>()
   let listed: { readonly of: unknown; readonly problems: readonly RegistryProblem[] } = { of: undefined, problems: [] }
-  const report = (key: Key, problem: string | undefined): void => {
-    if (problem === undefined) problems.delete(key)
-    else problems.set(key, { key, problem })
-  }
+  const report = (key: Key, problem: string | undefined): void =>
+    problems.set(key, problem === undefined ? undefined : { key, problem })
   return {
+    /** Sets the problem of a key; `undefined` clears it. */
     report,
-    usable(entry, decode) {
+    /** Decodes an entry. On failure it records the problem and returns `undefined`. */
+    usable<T>(entry: KvEntry, decode: (value: string) => Result<T, DecodeError>): T | undefined {
       const result = decode(entry.value)
       report(entry.key, result.ok ? undefined : result.error.message)
       return result.ok ? result.value : undefined
     },
-    list() {
+    /** All problems, sorted by key. Returns the same array until they change. */
+    list(): readonly RegistryProblem[] {
       const all = problems.snapshot()
       if (listed.of !== all) {
         listed = { of: all, problems: [...all.values()].sort((one, other) => (one.key < other.key ? -1 : 1)) }

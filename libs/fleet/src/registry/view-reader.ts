@@ -2,10 +2,10 @@
  * Builds a `ClusterView` from the registry's entries. After a change it decodes only the changed keys. Pure. Source:
  * docs/rules/fleet.md §3.1, §4 "Reading rules", traps 1, 2, 6, 7, 56.
  */
+
 import type { Key, KvEntry, Revision } from '@cluster/kv'
 import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
-import type { ClusterView, KeyRevision } from './cluster-view.ts'
-import { decodeLease } from './codec.ts'
+import { type ClusterView, type KeyRevision, leaseOf } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createViewMachines } from './view-machines.ts'
 import { createViewProblems } from './view-problems.ts'
@@ -21,44 +21,21 @@ export type ChangedNames = {
   readonly machines: ReadonlySet<string>
 }
 
-export type ViewReader = {
-  /** Builds the view of exactly these entries. Only values that differ from the last call are decoded. */
-  readonly read: (entries: Iterable<KvEntry>, revision: Revision) => ClusterView
-  /** Like `read`, but yields. Until it is finished, the entries must not change and no other method may be called. */
-  readonly readYielding: (entries: Iterable<KvEntry>, revision: Revision) => Yielding<ClusterView>
-  /**
-   * Updates the view for the changed keys. The result equals `read` of all entries, and the cost depends on the
-   * changes.
-   * @param changedKeys every key that was created, deleted or changed since the last `read` or `update`
-   * @param entries all entries
-   */
-  readonly update: (changedKeys: Iterable<Key>, entries: ReadonlyMap<Key, KvEntry>, revision: Revision) => ClusterView
-  /** Like `update`, but yields; see `readYielding`. */
-  readonly updateYielding: (
-    changedKeys: Iterable<Key>,
-    entries: ReadonlyMap<Key, KvEntry>,
-    revision: Revision,
-  ) => Yielding<ClusterView>
-  /** Returns the units and machines that have changed since the last call. */
-  readonly takeChanged: () => ChangedNames
-}
-
 /** Number of keys or units between two yields. A batch takes a few milliseconds before the JIT has warmed up. */
 const batchSize = 128
 
 /** Creates a view reader. It caches decoded values from one call to the next. */
-export function createViewReader(keyspace: Keyspace): ViewReader {
+export function createViewReader(keyspace: Keyspace) {
   const known = new Map<Key, string>()
   const problems = createViewProblems()
   const units = createViewUnits(problems)
   const machines = createViewMachines(problems)
   const states = createViewStates(problems)
   const records = createViewRecords(problems)
-  let touchedUnits = new Set<string>()
-  let touchedMachines = new Set<string>()
+  let touched = { units: new Set<string>(), machines: new Set<string>() }
 
   /** Applies the current entry of a key. Derived values are rebuilt later, in `settle`. */
-  const take = (key: Key, entry: KvEntry | undefined): void => {
+  const take = (key: Key, entry: KvEntry | undefined) => {
     if (entry !== undefined) known.set(key, entry.value)
     else {
       known.delete(key)
@@ -73,25 +50,22 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
       case 'heartbeat':
       case 'ended':
       case 'came-from':
-        units.take(meaning, entry)
-        break
+        return units.take(meaning, entry)
       case 'unit-state':
       case 'order':
-        states.take(meaning, entry)
-        break
+        return states.take(meaning, entry)
       case 'machine':
       case 'machine-metadata':
       case 'cordon':
-        machines.take(meaning, entry)
-        break
+        return machines.take(meaning, entry)
       default:
         records.take(meaning, entry)
     }
   }
 
   function* settle(): Yielding<void> {
-    for (const unit of yield* units.settle(batchSize)) touchedUnits.add(unit)
-    for (const machine of yield* machines.settle(batchSize)) touchedMachines.add(machine)
+    for (const unit of yield* units.settle(batchSize)) touched.units.add(unit)
+    for (const machine of yield* machines.settle(batchSize)) touched.machines.add(machine)
     yield* states.settle(batchSize)
   }
 
@@ -99,7 +73,6 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
   const viewOf = (entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView => {
     const at = (key: Key): KeyRevision => ({ key, revision: entries.get(key)?.revision ?? revision })
     const stored = records.snapshot()
-    const lease = entries.get(keyspace.engineLease)
     return {
       revision,
       ...units.snapshot(),
@@ -109,7 +82,7 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
       brake: stored.brake.get(''),
       brakeRelease: stored.brakeRelease.get(''),
       ...states.snapshot(),
-      lease: lease && { ...decodeLease(lease.value), revision: lease.revision, ttlSeconds: lease.ttlSeconds },
+      lease: leaseOf(entries.get(keyspace.engineLease)),
       engineVersion: stored.engineVersion.get('') ?? 0,
       unreferencedTexts: new Map(
         Array.from(units.unusedTexts(), (hash) => [hash, at(keyspace.unitText(hash)).revision]),
@@ -141,15 +114,25 @@ export function createViewReader(keyspace: Keyspace): ViewReader {
   }
 
   return {
+    /** Like `read`, but yields. Until it is finished, the entries must not change and no other method may be called. */
     readYielding,
+    /** Like `update`, but yields; see `readYielding`. */
     updateYielding,
-    read: (entries, revision) => runSync(readYielding(entries, revision)),
-    update: (changedKeys, entries, revision) => runSync(updateYielding(changedKeys, entries, revision)),
-    takeChanged() {
-      const touched = { units: touchedUnits, machines: touchedMachines }
-      touchedUnits = new Set()
-      touchedMachines = new Set()
-      return touched
+    /** Builds the view of exactly these entries. Only values that differ from the last call are decoded. */
+    read: (entries: Iterable<KvEntry>, revision: Revision): ClusterView => runSync(readYielding(entries, revision)),
+    /**
+     * Updates the view for the changed keys. The result equals `read` of all entries, and the cost depends on the
+     * changes.
+     * @param changedKeys every key that was created, deleted or changed since the last `read` or `update`
+     * @param entries all entries
+     */
+    update: (changedKeys: Iterable<Key>, entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView =>
+      runSync(updateYielding(changedKeys, entries, revision)),
+    /** Returns the units and machines that have changed since the last call. */
+    takeChanged(): ChangedNames {
+      const taken = touched
+      touched = { units: new Set(), machines: new Set() }
+      return taken
     },
   }
 }

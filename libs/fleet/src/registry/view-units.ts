@@ -3,14 +3,14 @@
  * still exists. Source: docs/rules/fleet.md §4 "Reading rules", traps 2, 6, 7, 56.
  */
 import type { Key, KvEntry } from '@cluster/kv'
-import { err, excerpt, ok, type Result } from '@cluster/prelude'
-import { createTriggerAffinity, type TargetState } from '@cluster/scheduler'
+import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
+import { createTriggerAffinity, isTargetState } from '@cluster/scheduler'
 import { checkUnitName, parseFleetName, readOptions, readRequirements, type UnitOption } from '@cluster/unit-file'
 import { forEachYielding, type Yielding } from '../yielding.ts'
 import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeEndedRun, decodeJobObject, decodeUnitText } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
-import { createSnapshotMap } from './snapshot-map.ts'
+import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { type DecodeError, sanitizeLine } from './stored-value.ts'
 import type { ViewProblems } from './view-problems.ts'
 
@@ -21,25 +21,15 @@ type Job = Map<JobKind, KvEntry>
 
 export type UnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' }>
 
-export type ViewUnits = {
-  /** Applies the current entry of a key; `undefined` means deleted. */
-  readonly take: (meaning: UnitKey, entry: KvEntry | undefined) => void
-  /** Rebuilds the units whose keys have changed, and returns their names. */
-  readonly settle: (batchSize: number) => Yielding<ReadonlySet<string>>
-  readonly snapshot: () => Pick<ClusterView, 'units' | 'unreadableUnits'>
-  /** Keys of units that have no object. */
-  readonly leftovers: (at: (key: Key) => KeyRevision) => ClusterView['leftovers']
-  /** Hashes of texts that no unit refers to. */
-  readonly unusedTexts: () => ReadonlySet<string>
-}
-
 type ParsedText = { readonly text: string; readonly options: readonly UnitOption[] }
 
-export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
+export function createViewUnits({ report, usable }: ViewProblems) {
   const jobs = new Map<string, Job>()
   /** Parsed texts by hash. The value is `undefined` if the text exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
-  const users = createTextUsers()
+  /** The hash of the text that each unit refers to, and the units that refer to each hash. */
+  const hashOfUnit = new Map<string, string>()
+  const users = new SetMultimap<string, string>()
   const leftoverUnits = new Set<string>()
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
@@ -52,15 +42,18 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
 
   const takeJobPart = (unit: string, kind: JobKind, entry: KvEntry | undefined): void => {
     const job: Job = jobs.get(unit) ?? new Map()
-    if (entry === undefined) job.delete(kind)
-    else job.set(kind, entry)
-    if (job.size === 0) jobs.delete(unit)
-    else jobs.set(unit, job)
+    setOrDelete(job, kind, entry)
+    setOrDelete(jobs, unit, job.size === 0 ? undefined : job)
     stale.add(unit)
   }
 
   const use = (unit: string, hash: string | undefined): void => {
-    for (const changed of users.use(unit, hash)) staleTexts.add(changed)
+    const before = hashOfUnit.get(unit)
+    if (before === hash) return
+    setOrDelete(hashOfUnit, unit, hash)
+    if (before !== undefined) users.delete(before, unit)
+    if (hash !== undefined) users.add(hash, unit)
+    for (const changed of [before, hash]) if (changed !== undefined) staleTexts.add(changed)
   }
 
   const readUnit = (name: string, stored: KvEntry, job: Job): RegistryUnit | UnreadableUnit => {
@@ -69,23 +62,21 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
     const object = usable(stored, decodeJobObject)
     use(name, object?.name === name ? object.hash : undefined)
     if (object === undefined) return { name, machine, problem: 'its object cannot be read' }
-    if (object.name !== name) {
-      // The unit's other keys are found by the directory name, so a different name in the object is invalid.
-      report(stored.key, `"Name" is "${excerpt(object.name)}", unlike the key`)
-      return { name, machine, problem: 'its object names another unit' }
-    }
-    const named = checkUnitName(name)
-    if (!named.ok) {
-      report(stored.key, named.error.message)
-      return { name, machine, problem: named.error.message }
-    }
-    const text = texts.get(object.hash)
-    if (text === undefined) {
-      const problem = texts.has(object.hash) ? 'its text cannot be parsed' : `its text ${object.hash} is missing`
-      report(stored.key, problem)
+    const unreadable = (problem: string, ofKey = problem): UnreadableUnit => {
+      report(stored.key, ofKey)
       return { name, machine, problem }
     }
-    if (targetState !== undefined && targetStateOf(targetState.value) === undefined) {
+    // The unit's other keys are found by the directory name, so a different name in the object is invalid.
+    if (object.name !== name) {
+      return unreadable('its object names another unit', `"Name" is "${excerpt(object.name)}", unlike the key`)
+    }
+    const named = checkUnitName(name)
+    if (!named.ok) return unreadable(named.error.message)
+    const text = texts.get(object.hash)
+    if (text === undefined) {
+      return unreadable(texts.has(object.hash) ? 'its text cannot be parsed' : `its text ${object.hash} is missing`)
+    }
+    if (targetState !== undefined && !isTargetState(targetState.value)) {
       report(targetState.key, `"${excerpt(targetState.value)}" is no target state; the unit counts as inactive`)
     }
     const isTemplate = parseFleetName(name)?.isTemplate === true
@@ -122,27 +113,25 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
     const found = job && object && readUnit(name, object, job)
     const unit = found !== undefined && 'hash' in found ? found : undefined
     affinity.take(name, unit)
-    if (unit !== undefined) units.set(name, unit)
-    else {
-      units.delete(name)
-      parsed.delete(name)
-    }
-    if (found !== undefined && 'problem' in found) unreadableUnits.set(name, found)
-    else unreadableUnits.delete(name)
+    units.set(name, unit)
+    if (unit === undefined) parsed.delete(name)
+    unreadableUnits.set(name, found !== undefined && 'problem' in found ? found : undefined)
     if (object === undefined && job !== undefined) leftoverUnits.add(name)
     else leftoverUnits.delete(name)
   }
 
   return {
-    take(meaning, entry) {
+    /** Applies the current entry of a key; `undefined` means deleted. */
+    take(meaning: UnitKey, entry: KvEntry | undefined): void {
       if (meaning.kind !== 'unit-text') return takeJobPart(meaning.unit, meaning.kind, entry)
       const { hash } = meaning
       if (entry === undefined) texts.delete(hash)
       else texts.set(hash, usable(entry, parseText))
       staleTexts.add(hash)
-      for (const unit of users.of(hash)) stale.add(unit)
+      for (const unit of users.get(hash)) stale.add(unit)
     },
-    *settle(batchSize) {
+    /** Rebuilds the units whose keys have changed, and returns their names. */
+    *settle(batchSize: number): Yielding<ReadonlySet<string>> {
       const touched = stale
       stale = new Set()
       yield* forEachYielding(touched, batchSize, settleUnit)
@@ -155,14 +144,18 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
         touched.add(name)
       }
       for (const hash of staleTexts) {
-        if (texts.has(hash) && users.of(hash).size === 0) unusedTexts.add(hash)
+        if (texts.has(hash) && users.get(hash).size === 0) unusedTexts.add(hash)
         else unusedTexts.delete(hash)
       }
       staleTexts = new Set()
       return touched
     },
-    snapshot: () => ({ units: units.snapshot(), unreadableUnits: unreadableUnits.snapshot() }),
-    leftovers: (at) =>
+    snapshot: (): Pick<ClusterView, 'units' | 'unreadableUnits'> => ({
+      units: units.snapshot(),
+      unreadableUnits: unreadableUnits.snapshot(),
+    }),
+    /** Keys of units that have no object. */
+    leftovers: (at: (key: Key) => KeyRevision): ClusterView['leftovers'] =>
       new Map(
         Array.from(leftoverUnits, (unit) => {
           const job = jobs.get(unit)
@@ -170,33 +163,8 @@ export function createViewUnits({ report, usable }: ViewProblems): ViewUnits {
           return [unit, { machine: job?.get('target')?.value, keys }]
         }),
       ),
-    unusedTexts: () => unusedTexts,
-  }
-}
-
-/** An index from each text's hash to the units that refer to it. */
-function createTextUsers() {
-  const users = new Map<string, Set<string>>()
-  const hashOfUser = new Map<string, string>()
-  const nobody: ReadonlySet<string> = new Set()
-  return {
-    of: (hash: string): ReadonlySet<string> => users.get(hash) ?? nobody,
-    /** Sets the text that a unit refers to, or none. Returns the hashes whose set of users has changed. */
-    use(unit: string, hash: string | undefined): readonly string[] {
-      const before = hashOfUser.get(unit)
-      if (before === hash) return []
-      if (before !== undefined) {
-        const others = users.get(before)
-        others?.delete(unit)
-        if (others?.size === 0) users.delete(before)
-      }
-      if (hash === undefined) hashOfUser.delete(unit)
-      else {
-        hashOfUser.set(unit, hash)
-        users.set(hash, (users.get(hash) ?? new Set()).add(unit))
-      }
-      return [before, hash].filter((changed) => changed !== undefined)
-    },
+    /** Hashes of texts that no unit refers to. */
+    unusedTexts: (): ReadonlySet<string> => unusedTexts,
   }
 }
 
@@ -207,11 +175,7 @@ function parseText(value: string): Result<ParsedText, DecodeError> {
   return options.ok ? ok({ text: text.value, options: options.value }) : err({ message: options.error.message })
 }
 
-const targetStateOf = (text: string): TargetState | undefined =>
-  text === 'inactive' || text === 'loaded' || text === 'launched' ? text : undefined
-
 function readTargetState(text: string | undefined): Pick<RegistryUnit, 'targetState' | 'unknownTargetState'> {
   if (text === undefined) return {}
-  const targetState = targetStateOf(text)
-  return targetState === undefined ? { unknownTargetState: sanitizeLine(text) } : { targetState }
+  return isTargetState(text) ? { targetState: text } : { unknownTargetState: sanitizeLine(text) }
 }
