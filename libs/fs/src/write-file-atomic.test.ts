@@ -30,6 +30,15 @@ it('replaces the text, and leaves nothing beside it', async () => {
   ])
 })
 
+it('with `exclusive`, creates a file but never replaces one', async () => {
+  const path = join(folder, 'a.key')
+  await writeFileAtomic(path, 'first', { mode: 0o400, exclusive: true })
+  await expect(writeFileAtomic(path, 'second', { mode: 0o400, exclusive: true })).rejects.toMatchObject({
+    code: 'EEXIST',
+  })
+  expect([readFileSync(path, 'utf8'), readdirSync(folder)]).toEqual(['first', ['a.key']])
+})
+
 it('replaces a link, and leaves alone what it leads to', async () => {
   const [path, other] = [join(folder, 'a.env'), join(folder, 'other')]
   writeFileSync(other, 'theirs')

@@ -1,7 +1,7 @@
 /** Replaces a file by writing a temporary file in the same directory and renaming it. */
 import { randomBytes } from 'node:crypto'
 import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { open, rename, rm } from 'node:fs/promises'
+import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
 export type AtomicWriteOptions = {
@@ -9,6 +9,8 @@ export type AtomicWriteOptions = {
   readonly mode: number
   /** Flush the data before the rename, so that a power cut leaves the old content or the new one. Default: false. */
   readonly fsync?: boolean
+  /** Fail with `EEXIST` if the file exists, instead of replacing it. Default: false. */
+  readonly exclusive?: boolean
   /** Changes the owner of the temporary file. It runs before the mode is set, because chown clears the setuid bit. */
   readonly chown?: (temporaryPath: string) => Promise<unknown>
 }
@@ -31,7 +33,7 @@ export const isTemporaryName = (name: string): boolean => /^\.[0-9a-f]+\.writing
 export async function writeFileAtomic(
   path: string,
   data: string | Uint8Array,
-  { mode, fsync = false, chown }: AtomicWriteOptions,
+  { mode, fsync = false, exclusive = false, chown }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = temporaryPathFor(path)
   const file = await open(temporary, 'wx', 0o600)
@@ -44,7 +46,7 @@ export async function writeFileAtomic(
     } finally {
       await file.close()
     }
-    await rename(temporary, path)
+    await (exclusive ? link(temporary, path).then(() => rm(temporary)) : rename(temporary, path))
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => undefined)
     throw error
@@ -55,7 +57,7 @@ export async function writeFileAtomic(
 export function writeFileAtomicSync(
   path: string,
   data: string | Uint8Array,
-  { mode, fsync = false }: Omit<AtomicWriteOptions, 'chown'>,
+  { mode, fsync = false }: Pick<AtomicWriteOptions, 'mode' | 'fsync'>,
 ): void {
   const temporary = temporaryPathFor(path)
   const descriptor = openSync(temporary, 'wx', 0o600)
