@@ -20,22 +20,10 @@ export function parseAuthorization(header: string | undefined): Credentials {
 
 const unreadable = (why: string): Credentials => ({ kind: 'unreadable', why })
 
-const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
-
 /**
  * Decodes as Go's `base64.StdEncoding` does: padding is required, and unused bits in the last character are ignored.
  */
 function decodeBase64(encoded: string): string | undefined {
   if (encoded.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(encoded)) return undefined
-  let bytes = ''
-  let bits = 0
-  let bitCount = 0
-  for (const character of encoded.replace(/=+$/, '')) {
-    bits = ((bits << 6) | alphabet.indexOf(character)) & 0xffff
-    bitCount += 6
-    if (bitCount < 8) continue
-    bitCount -= 8
-    bytes += String.fromCharCode((bits >> bitCount) & 0xff)
-  }
-  return bytes
+  return atob(encoded)
 }

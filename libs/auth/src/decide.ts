@@ -13,9 +13,7 @@ export type Principal =
   | { readonly kind: 'stranger'; readonly why: string }
 
 /** The result of an authorization. `rule` is the reason as text for logs and messages; do not parse it. */
-export type Decision =
-  | { readonly kind: 'allow'; readonly rule: string }
-  | { readonly kind: 'deny'; readonly rule: string }
+export type Decision = { readonly kind: 'allow' | 'deny'; readonly rule: string }
 
 /**
  * The permissions of an API's roles and guests. Each function returns a description of the rule that allows the access,

@@ -50,15 +50,11 @@ export const fleetRules: Rules<FleetAccess> = {
   },
 }
 
-function readRole(role: string): {
-  readonly kind?: RoleKind | undefined
-  readonly name: string
-  readonly scope?: string
-} {
+function readRole(role: string) {
   const colon = role.indexOf(':')
   const name = colon < 0 ? role : role.slice(0, colon)
   const kind = Object.hasOwn(roleKinds, name) ? roleKinds[name] : undefined
-  return colon < 0 ? { kind, name } : { kind, name, scope: role.slice(colon + 1) }
+  return { kind, name, scope: colon < 0 ? undefined : role.slice(colon + 1) }
 }
 
 function covers(kind: RoleKind, scope: string | undefined, access: FleetAccess): boolean {

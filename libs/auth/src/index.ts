@@ -19,6 +19,7 @@ export {
   decideForAgent,
   type StoreRequest,
 } from './store.ts'
+export { trustKeysOf } from './trust-keys.ts'
 export { type User, type UserChange, type UserRefusal, updateUser } from './user.ts'
 
 // For servers that store users and roles as etcd does.

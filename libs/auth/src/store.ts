@@ -113,11 +113,8 @@ export function decideForAgent(rights: readonly AgentRight[], request: StoreRequ
  * Matches a key against a pattern. Returns the segment that matched `*` (empty without one), or undefined if the key
  * does not match. The machine ID is compared literally.
  */
-function nameIn(
-  parts: readonly string[],
-  pattern: string,
-  { fleet, overlay, machine }: AgentFacts,
-): string | undefined {
+function nameIn(parts: readonly string[], pattern: string, facts: AgentFacts): string | undefined {
+  const { fleet, overlay, machine } = facts
   const [top = '', ...below] = pattern.split('/')
   const root = top.replace(/^FLEET|^OVERLAY/, (word) => (word === 'FLEET' ? fleet : overlay)).split('/')
   if (!root.every((part, at) => parts[at] === part)) return undefined

@@ -2,6 +2,7 @@
  * Decides whether a joining machine gets a certificate. Units and metadata are tied to machine IDs, so a new key gets an existing
  * ID only after the old machine was revoked or has expired, and only with a token that is bound to that ID.
  */
+
 import { createHash } from 'node:crypto'
 import { type Authority, type Certificate, keyIdOf, PkiError, readRequest, signRequest } from '@cluster/pki'
 import { type Ledger, subjectKeyIdOf } from './ledger.ts'
@@ -21,16 +22,12 @@ export type AdmissionRequest = {
 }
 
 /** @throws `pki/not-allowed`, `pki/malformed` */
-export async function admitMachine(
-  signer: Authority,
-  ledger: Ledger,
-  admission: AdmissionRequest,
-): Promise<Certificate> {
-  const { secret, machine, names, lifetimeMs, now = new Date() } = admission
+export async function admitMachine(signer: Authority, ledger: Ledger, input: AdmissionRequest): Promise<Certificate> {
+  const { secret, machine, names, lifetimeMs, now = new Date() } = input
   const claims = verifyJoinSecret(signer, secret)
   if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
   if (claims.expiresAtMs < now.getTime()) throw refusal('the token has expired', 'make a new one')
-  const request = readRequest(admission.request)
+  const request = readRequest(input.request)
   const keyId = keyIdOf(request.publicKey)
   const replace = `join by the line of "fleetctl token create --replace ${machine}"`
   if ((await ledger.revokedKeyIds()).has(keyId))

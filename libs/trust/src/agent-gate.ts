@@ -20,16 +20,10 @@ export type AgentGateOptions = {
 type Authorize = (request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined
 
 /** The `gate` option of `@cluster/kv-server`. It returns undefined for clients that are not agents. */
-export function createAgentGate({
-  rights,
-  fleetPrefix,
-  overlayPrefix,
-  clock,
-  audit,
-}: AgentGateOptions): (client: { readonly peer: HttpPeer; readonly method: string }) => Authorize | undefined {
+export function createAgentGate({ rights, fleetPrefix, overlayPrefix, clock, audit }: AgentGateOptions) {
   const fleet = byteStringOf(fleetPrefix)
   const quota = createAgentQuota()
-  return ({ peer, method }) => {
+  return ({ peer, method }: { readonly peer: HttpPeer; readonly method: string }): Authorize | undefined => {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
     const { role, addresses = [] } = peer.certificate
     // Use the same parser as the other machines: the JSON may repeat the address field, or spell its name in another case.

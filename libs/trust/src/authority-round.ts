@@ -1,9 +1,10 @@
 /** The reconcile round of the machine that has the CA: it publishes CRLs and the trust bundle, renews certificates, and advances a rotation. */
+
+import { trustKeysOf } from '@cluster/auth'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
 import { joinPem, type RevocationList } from '@cluster/pki'
 import type { Clock, Logger } from '@cluster/prelude'
 import type { ClusterAuthority, MachineReport } from './cluster-authority.ts'
-import { trustKeysOf } from './store-keys.ts'
 
 /** The store through which certificates, CRLs and the trust bundle are distributed. */
 export type TrustStore = {
@@ -28,9 +29,7 @@ const importIntervalMs = 60_000
 const settleMs = 5000
 
 /** Returns the round. Its arguments are the published updates and the CRLs that this machine holds. */
-export function createAuthorityRound(
-  options: AuthorityRoundOptions,
-): (published: ReadonlyMap<Key, KvEntry>, lists: readonly RevocationList[]) => Promise<void> {
+export function createAuthorityRound(options: AuthorityRoundOptions) {
   const { authority, kv, prefix, isPresent, lifetimeMs, clock, log, signal } = options
   const keys = trustKeysOf(prefix)
   const now = (): Date => new Date(clock.nowMs())
@@ -55,7 +54,7 @@ export function createAuthorityRound(
     log.info('the rotation of the authority goes on', { step: (await authority.rotation())?.step ?? 'finished' })
   }
 
-  return async (published, lists) => {
+  return async (published: ReadonlyMap<Key, KvEntry>, lists: readonly RevocationList[]): Promise<void> => {
     const publish = async (key: Key, text: string | undefined): Promise<void> => {
       if (text !== undefined && published.get(key)?.value !== text) await kv.put(key, text, { signal })
     }

@@ -1,4 +1,5 @@
 /** The cluster's CA, which runs on one machine. It admits machines that have a token, and renews their certificates until they are revoked. */
+
 import { setImmediate } from 'node:timers/promises'
 import {
   type Certificate,
@@ -169,11 +170,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
 /** Size limit of a report: three times the usual size. It bounds the parsing work that one machine can cause. */
 const reportLengthMax = 8192
 
-async function importReports(
-  texts: ReadonlyMap<string, string>,
-  ledger: Ledger,
-  signer: Certificate,
-): Promise<ReadonlyMap<string, MachineReport>> {
+async function importReports(texts: ReadonlyMap<string, string>, ledger: Ledger, signer: Certificate) {
   const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
   const reports = new Map<string, MachineReport>()
   for (const [machine, text] of texts) {

@@ -1,4 +1,5 @@
 /** The joining machine's side of `POST /join`. */
+
 import { createHttpClient, fetchServerCertificates, readText } from '@cluster/http'
 import { readCertificate } from '@cluster/pki'
 import * as v from 'valibot'
@@ -44,5 +45,4 @@ export async function joinCluster(
   return response.output
 }
 
-const failure = (message: string, hint?: string): TrustError =>
-  new TrustError('trust/join-failed', message, hint === undefined ? {} : { hint })
+const failure = (message: string, hint?: string): TrustError => new TrustError('trust/join-failed', message, { hint })

@@ -1,4 +1,5 @@
 /** The join endpoint: a machine presents a token and gets a certificate. */
+
 import { type Handler, jsonResponse, readJson, textResponse } from '@cluster/http'
 import { describeError, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
@@ -34,13 +35,8 @@ export const createJoinHandler =
       const { pem } = await authority.admit({ ...parsed.output, names: [address], lifetimeMs })
       const [authorities, revoked] = [await storage.read('authorities'), await storage.read('revoked')]
       record(`machine ${parsed.output.machine}`, 200, 'a token')
-      return jsonResponse(200, {
-        certificate: pem,
-        authorities,
-        revoked,
-        address,
-        store: [...store],
-      } satisfies JoinResponse)
+      const response: JoinResponse = { certificate: pem, authorities, revoked, address, store: [...store] }
+      return jsonResponse(200, response)
     } catch (error) {
       if (!isClusterError(error) || !error.code.startsWith('pki/')) throw error
       const lines = describeError(error)

@@ -12,20 +12,10 @@ export type MachineCertificate = {
   readonly isRenewal: boolean
 }
 
-export type Ledger = {
-  /** Oldest first. */
-  readonly issued: () => Promise<readonly Certificate[]>
-  readonly issuedTo: (machine: string) => Promise<readonly Certificate[]>
-  readonly machines: () => Promise<readonly MachineCertificate[]>
-  readonly add: (certificate: Certificate) => Promise<Certificate>
-  readonly remove: (certificates: readonly Certificate[]) => Promise<void>
-  readonly revokedKeyIds: () => Promise<ReadonlySet<string>>
-  /** Revokes the keys of these certificates. Returns how many were not revoked before. */
-  readonly revokeKeys: (certificates: readonly Certificate[]) => Promise<number>
-}
+export type Ledger = ReturnType<typeof createLedger>
 
 /** @param authorities returns the current CAs, oldest first */
-export function createLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]): Ledger {
+export function createLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
   /** By file name. Certificates are immutable, so each file is parsed once. */
   const cache = new Map<string, Certificate>()
   const issued = async (): Promise<readonly Certificate[]> => {
@@ -40,10 +30,12 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
     new Set((await storage.revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
 
   return {
+    /** Oldest first. */
     issued,
     revokedKeyIds,
-    issuedTo: async (machine) => (await issued()).filter((one) => machineOf(one) === machine),
-    async machines() {
+    issuedTo: async (machine: string): Promise<readonly Certificate[]> =>
+      (await issued()).filter((one) => machineOf(one) === machine),
+    async machines(): Promise<readonly MachineCertificate[]> {
       const [all, revoked] = [await issued(), await revokedKeyIds()]
       const latest = new Map<string, MachineCertificate>()
       for (const certificate of all) {
@@ -55,16 +47,17 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
       }
       return [...latest.values()]
     },
-    async add(certificate) {
+    async add(certificate: Certificate): Promise<Certificate> {
       await storage.issued.create(`${certificate.serial}.crt`, certificate.pem)
       return certificate
     },
-    async remove(certificates) {
+    async remove(certificates: readonly Certificate[]): Promise<void> {
       const names = certificates.map(({ serial }) => `${serial}.crt`)
       await storage.issued.remove(...names)
       for (const name of names) cache.delete(name)
     },
-    async revokeKeys(certificates) {
+    /** Revokes the keys of these certificates. Returns how many were not revoked before. */
+    async revokeKeys(certificates: readonly Certificate[]): Promise<number> {
       const [byKeyId, revoked] = [new Map(certificates.map((one) => [subjectKeyIdOf(one), one])), await revokedKeyIds()]
       const added = [...byKeyId].filter(([keyId]) => !revoked.has(keyId))
       for (const [keyId, { pem }] of added) await storage.revoked.create(`${keyId}.crt`, pem)

@@ -1,10 +1,11 @@
 /** The expiry dates of all machines' certificates, for status displays. */
+
+import { trustKeysOf } from '@cluster/auth'
 import { type Certificate, hasIssuerName, readCertificates } from '@cluster/pki'
 import type { Clock } from '@cluster/prelude'
 import type { TrustStore } from './authority-round.ts'
 import { readMachineTrust } from './machine-trust.ts'
 import type { MachineStorage } from './storage.ts'
-import { trustKeysOf } from './store-keys.ts'
 import { readOrNone } from './trust-bundle.ts'
 
 /** When a machine's certificate expires (ISO 8601), and whether it should have been renewed by now. */
@@ -27,10 +28,8 @@ export async function listCertificateExpiries(
   const { reports } = trustKeysOf(prefix)
   const { entries } = await kv.range(reports, signal)
   const { certificate: own, authorities, revocationLists } = await readMachineTrust(storage)
-  const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), String(value)])).set(
-    machine,
-    own.pem,
-  )
+  const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), value]))
+  texts.set(machine, own.pem)
   // The issuer is checked too, because a CA's CRL is dropped together with the CA.
   const isTrusted = (one: Certificate): boolean =>
     authorities.some((authority) => hasIssuerName(one, authority)) &&

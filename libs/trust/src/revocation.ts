@@ -8,9 +8,8 @@ import {
   type RevocationList,
   readRevocationLists,
 } from '@cluster/pki'
-import type { Clock } from '@cluster/prelude'
 import { type Ledger, subjectKeyIdOf } from './ledger.ts'
-import type { MachineStorage } from './storage.ts'
+import type { RotationOptions } from './rotation.ts'
 
 /** One CRL per CA. See `ClusterAuthority.revocationLists`. */
 export async function buildRevocationLists(
@@ -24,26 +23,20 @@ export async function buildRevocationLists(
   await ledger.revokeKeys(issued.filter(({ serial }) => published.some((list) => list.revoked.has(serial))))
   const revokedKeyIds = await ledger.revokedKeyIds()
   const revoked = issued.filter((one) => one.notAfter > now && revokedKeyIds.has(subjectKeyIdOf(one)))
-  return await Promise.all(authorities.map((authority) => nextListOf(authority, revoked, published, now)))
-}
-
-async function nextListOf(
-  authority: Authority,
-  revoked: readonly Certificate[],
-  published: readonly RevocationList[],
-  now: Date,
-): Promise<RevocationList> {
-  const { certificate } = authority
-  const previous = published.find((list) => isCrlIssuedBy(list, certificate))
-  const added = revoked.filter((one) => hasIssuerName(one, certificate) && previous?.revoked.has(one.serial) !== true)
-  if (previous !== undefined && added.length === 0) return previous
-  return await createRevocationList(authority, {
-    revoked: [...(previous?.revoked ?? []), ...added.map(({ serial }) => [serial, {}] as const)],
-    // New CRLs are pushed to the machines. An expiring CRL would only stop the cluster while the CA's machine is down.
-    lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
-    // The time is the CRL number, which must increase even if the previous CRL was made with a clock that was ahead.
-    now: new Date(Math.max(now.getTime(), Number(previous?.number ?? 0n) + 1)),
-  })
+  const nextListOf = async (authority: Authority): Promise<RevocationList> => {
+    const { certificate } = authority
+    const previous = published.find((list) => isCrlIssuedBy(list, certificate))
+    const added = revoked.filter((one) => hasIssuerName(one, certificate) && previous?.revoked.has(one.serial) !== true)
+    if (previous !== undefined && added.length === 0) return previous
+    return await createRevocationList(authority, {
+      revoked: [...(previous?.revoked ?? []), ...added.map(({ serial }) => [serial, {}] as const)],
+      // New CRLs are pushed to the machines. An expiring CRL would only stop the cluster while the CA's machine is down.
+      lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
+      // The time is the CRL number, which must increase even if the previous CRL was made with a clock that was ahead.
+      now: new Date(Math.max(now.getTime(), Number(previous?.number ?? 0n) + 1)),
+    })
+  }
+  return await Promise.all(authorities.map(nextListOf))
 }
 
 /**
@@ -53,14 +46,8 @@ async function nextListOf(
  */
 export async function waitForRevocation(
   { serial, notAfter }: Certificate,
-  options: {
-    readonly storage: Pick<MachineStorage, 'read'>
-    readonly timeoutMs: number
-    readonly clock: Clock
-    readonly signal: AbortSignal
-  },
+  { storage, timeoutMs, clock, signal }: RotationOptions,
 ): Promise<boolean> {
-  const { storage, timeoutMs, clock, signal } = options
   const deadlineMs = clock.monotonicMs() + timeoutMs
   // An expired certificate is never put on a CRL.
   while (+notAfter >= clock.nowMs()) {

@@ -1,4 +1,5 @@
 /** The trust bundle: the list of CAs that machines should trust, signed by the oldest CA in it. */
+
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { type Certificate, joinPem, readCertificates } from '@cluster/pki'
 
@@ -22,10 +23,7 @@ export function verifyTrustBundle(bundle: string, newest: Certificate | undefine
 }
 
 /** Parses untrusted text from the store. Text that is missing or malformed yields an empty list. */
-export function readOrNone<Value>(
-  read: (text: string) => readonly Value[],
-  text: string | undefined,
-): readonly Value[] {
+export function readOrNone<Value>(read: (text: string) => readonly Value[], text?: string): readonly Value[] {
   try {
     return text === undefined ? [] : read(text)
   } catch {

@@ -1,4 +1,5 @@
 /** The storage ports on disk: a directory with the machine's key and credentials, and on one machine the cluster's CA. */
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -55,10 +56,7 @@ export const openClusterAuthority = (directory: string): Promise<ClusterAuthorit
   loadClusterAuthority(authorityStorageIn(directory))
 
 /** Returns the machine's private key and a certificate request for it, both in PEM. The key is created if it does not exist. */
-export async function createMachineRequest(
-  machine: string,
-  { keyFile }: MachineFiles,
-): Promise<{ readonly keyText: string; readonly request: string }> {
+export async function createMachineRequest(machine: string, { keyFile }: MachineFiles) {
   ensureDirectory(dirname(keyFile), 0o700)
   if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
   const keyText = await readFile(keyFile, 'utf8')
@@ -67,10 +65,8 @@ export async function createMachineRequest(
 }
 
 /** Stores the credentials that a machine received when it joined. */
-export async function writeMachineCredentials(
-  files: MachineFiles,
-  { certificate, authorities, revoked }: MachineCredentials,
-): Promise<void> {
+export async function writeMachineCredentials(files: MachineFiles, credentials: MachineCredentials): Promise<void> {
+  const { certificate, authorities, revoked } = credentials
   const storage = machineStorageOf(files)
   await storage.write('authorities', authorities)
   await storage.write('revoked', revoked)
@@ -111,13 +107,9 @@ export async function openTrustManager(
   const { certificate, authorities } = await readMachineTrust(storage)
   const holder = roleOf(certificate)?.holder
   if (holder !== options.machine) {
-    throw new TrustError(
-      'trust/not-joined',
-      `${files.certFile} is for machine ${holder}, and this is ${options.machine}`,
-      {
-        hint: 'was the disk copied? Delete trust_dir, and join the cluster again',
-      },
-    )
+    const message = `${files.certFile} is for machine ${holder}, and this is ${options.machine}`
+    const hint = 'was the disk copied? Delete trust_dir, and join the cluster again'
+    throw new TrustError('trust/not-joined', message, { hint })
   }
   const authority = existsSync(files.authority) ? await openClusterAuthority(files.authority) : undefined
   if (authority !== undefined && !authorities.some(({ pem }) => pem === authority.certificate.pem)) {

@@ -2,6 +2,8 @@
  * Keeps the credentials of one machine current. Renewed certificates, CRLs and the trust bundle arrive through the store: they
  * are public, and the machine accepts only what the CA has signed. On the machine that has the CA, this loop also publishes them.
  */
+
+import { trustKeysOf } from '@cluster/auth'
 import { follow, type Key, type KvEntry } from '@cluster/kv'
 import { isIssuedBy, joinPem } from '@cluster/pki'
 import { type Clock, createTrigger, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
@@ -9,7 +11,6 @@ import { createAuthorityRound, type TrustStore } from './authority-round.ts'
 import type { ClusterAuthority } from './cluster-authority.ts'
 import { applyTrustUpdate, type MachineTrust, readMachineTrust, type TrustUpdate } from './machine-trust.ts'
 import type { MachineStorage } from './storage.ts'
-import { trustKeysOf } from './store-keys.ts'
 
 /** Interval of the CA's round, and of retries. It keeps the promise that a revoked machine is out within five seconds. */
 const busyIntervalMs = 1000
@@ -103,7 +104,7 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
         })
         if (updates === undefined) return
         const report = joinPem([held.certificate, ...held.authorities])
-        if (report !== lastReport) await kv.put(`${keys.reports}/${machine}`, report, { signal })
+        if (report !== lastReport) await kv.put(keys.report(machine), report, { signal })
         lastReport = report
         if (offer !== undefined) await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
         await authorityRound?.(updates, held.revocationLists)
@@ -111,10 +112,8 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
       const reconcile = async (): Promise<void> => {
         while (!signal.aborted) {
           await attempt(() => round(published && new Map(published)))
-          await trigger.wait(
-            authorityRound === undefined && lastFailure === '' ? idleIntervalMs : busyIntervalMs,
-            signal,
-          )
+          const isIdle = authorityRound === undefined && lastFailure === ''
+          await trigger.wait(isIdle ? idleIntervalMs : busyIntervalMs, signal)
         }
       }
       const watchUpdates = async (): Promise<void> => {
@@ -133,12 +132,7 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
 }
 
 /** The order of the writes keeps the three parts consistent after each one: listeners reload at any time, and the power may fail. */
-async function writeChanges(
-  storage: MachineStorage,
-  held: MachineTrust,
-  next: MachineTrust,
-  log: Logger,
-): Promise<void> {
+async function writeChanges(storage: MachineStorage, held: MachineTrust, next: MachineTrust, log: Logger) {
   const { certificate, authorities, revocationLists } = next
   if (certificate !== held.certificate) {
     // The CA is appended, because joining machines compare its fingerprint with their token.

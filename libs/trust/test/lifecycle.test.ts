@@ -1,12 +1,14 @@
 /** Two machines, with a real join over TLS and a store in memory. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { readTlsFiles, serve } from '@cluster/http'
 import { joinPem, readCertificate, readRevocationLists } from '@cluster/pki'
-import { type Clock, silentLogger } from '@cluster/prelude'
-import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createModelKv } from '@cluster/testing'
+import { silentLogger } from '@cluster/prelude'
+import { systemRandom } from '@cluster/prelude/system'
+import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import {
   createJoinHandler,
   joinCluster,
@@ -27,13 +29,22 @@ import { expect, it, onTestFinished } from 'vitest'
 
 const [first, second] = ['1'.repeat(32), '2'.repeat(32)]
 const lifetimeMs = 86_400_000
-/** Intervals pass twenty times as fast. Dates stay real, because TLS checks them. */
-const clock: Clock = {
-  ...systemClock,
-  monotonicMs: () => systemClock.monotonicMs() * 20,
-  sleep: (ms, signal) => systemClock.sleep(ms / 20, signal),
+const services = { lifetimeMs, random: systemRandom, log: silentLogger }
+
+/**
+ * Advances the clock until `isDone`, but only while all `loops` sleep. Files and signatures take real time, and none of
+ * it passes on the clock.
+ */
+async function advanceUntil(
+  clock: ManualClock,
+  loops: number,
+  isDone: () => boolean | Promise<boolean>,
+): Promise<void> {
+  while (!(await isDone())) {
+    if (clock.sleepers() >= loops) await clock.advance(100)
+    await setImmediate()
+  }
 }
-const services = { lifetimeMs, clock, random: systemRandom, log: silentLogger }
 
 async function startFirstMachine() {
   const root = mkdtempSync(join(tmpdir(), 'trust-'))
@@ -62,10 +73,12 @@ it('a machine joins, follows a CA rotation, and is revoked', async () => {
   expect(joined).toMatchObject({ address: '127.0.0.1', store: ['https://store'] })
   await writeMachineCredentials(secondFiles, joined)
 
+  // The certificates so far have real dates, because TLS checks them.
+  const clock = createManualClock(Date.now())
   const stop = new AbortController()
   const store = { kv: createModelKv(), prefix: '/trust', isPresent: async () => true }
   const running = [first, second].map(async (machine) =>
-    (await openTrustManager(join(root, machine), { ...services, machine })).run(store, stop.signal),
+    (await openTrustManager(join(root, machine), { ...services, clock, machine })).run(store, stop.signal),
   )
   onTestFinished(async () => {
     stop.abort()
@@ -74,20 +87,30 @@ it('a machine joins, follows a CA rotation, and is revoked', async () => {
 
   const authority = await openClusterAuthority(files.authority)
   const waiting = { storage, timeoutMs: Number.POSITIVE_INFINITY, clock, signal: stop.signal }
-  const events = []
-  for await (const event of rotateClusterAuthority(authority, waiting)) events.push(event)
+  /** Runs the work as a third loop beside the two trust managers. */
+  const alongside = async <T>(work: () => Promise<T>): Promise<T> => {
+    let isDone = false
+    const result = work().finally(() => {
+      isDone = true
+    })
+    return (await Promise.all([result, advanceUntil(clock, 3, () => isDone)]))[0]
+  }
+  const events: unknown[] = []
+  await alongside(async () => {
+    for await (const event of rotateClusterAuthority(authority, waiting)) events.push(event)
+  })
   expect(events.at(-1)).toMatchObject({ kind: 'finished', machines: { length: 2 } })
   const secondStorage = machineStorageOf(secondFiles)
-  const patient = { timeout: 30_000 }
-  await expect.poll(() => secondStorage.read('authorities'), patient).toBe(authority.certificate.pem)
+  await advanceUntil(clock, 2, async () => (await secondStorage.read('authorities')) === authority.certificate.pem)
   const renewed = readCertificate(await secondStorage.read('certificate'))
   expect(renewed.issuer).toEqual(authority.certificate.subject)
 
   await authority.revoke(second)
-  expect(await waitForRevocation(renewed, waiting)).toBe(true)
+  expect(await alongside(() => waitForRevocation(renewed, waiting))).toBe(true)
   const revokedSerials = async () =>
     readRevocationLists(await secondStorage.read('revoked')).flatMap((list) => [...list.revoked.keys()])
-  await expect.poll(revokedSerials, patient).toContain(renewed.serial)
+  await advanceUntil(clock, 2, async () => (await revokedSerials()).length > 0)
+  expect(await revokedSerials()).toContain(renewed.serial)
 })
 
 it.each([
@@ -104,7 +127,9 @@ it.each([
 
 it('a trust directory that was copied from another machine is refused', async () => {
   const { root } = await startFirstMachine()
-  await expect(openTrustManager(join(root, first), { ...services, machine: second })).rejects.toMatchObject({
+  await expect(
+    openTrustManager(join(root, first), { ...services, clock: createManualClock(), machine: second }),
+  ).rejects.toMatchObject({
     code: 'trust/not-joined',
   })
 })

@@ -3,6 +3,7 @@
  * these tables: building and parsing keys (`keyspace.ts`), typed reads and writes (`key-client.ts`), the rights of agents in
  * the store (`agent-rights.ts`), which changes wake a controller, and `ClusterView.records`.
  */
+
 import type { AgentFacts, AgentRight } from '@cluster/auth'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as codec from './codec.ts'
@@ -10,8 +11,7 @@ import { compileKey } from './key-path.ts'
 import type { DecodeError } from './stored-value.ts'
 
 /** The part of fleetd that writes a key. */
-export type KeyWriter = 'api' | 'engine' | 'agent' | 'trust'
-
+export type KeyWriter = 'api' | 'engine' | 'agent'
 /** A loop that runs a round when a key changes. */
 export type KeyWatcher =
   | 'engine'
@@ -232,22 +232,6 @@ export const registryKeys = {
   },
   /** The units that a machine with `agent_view = slice` must read. The leader compares the encoded text. */
   assignment: { kind: 'assignment', path: '-slices/{machine}/notice', codec: plainText, writers: ['engine'] },
-  /** A renewed certificate, which its machine deletes after installing it. `@cluster/trust` reads and writes it. */
-  renewedCertificate: {
-    kind: 'renewed-certificate',
-    path: '-trust/news/certificate-{machine}',
-    codec: plainText,
-    writers: ['trust'],
-    agentMay: { delete: always },
-  },
-  /** The certificates that a machine uses and trusts. `@cluster/trust` reads and writes it. */
-  trustReport: {
-    kind: 'trust-report',
-    path: '-trust/machines/{machine}',
-    codec: plainText,
-    writers: ['trust'],
-    agentMay: { put: always },
-  },
 } as const satisfies Readonly<Record<string, KeyDeclaration>>
 
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */

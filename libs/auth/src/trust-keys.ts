@@ -1,0 +1,14 @@
+/**
+ * The keys below `prefix` through which the cluster's CA and the machines communicate. `@cluster/trust` reads and writes
+ * them, and the rights of agents name them. All machines watch `updates`; only the CA needs `reports`.
+ */
+export const trustKeysOf = (prefix: string) => ({
+  updates: `${prefix}/news`,
+  revocationLists: `${prefix}/news/revoked`,
+  trustBundle: `${prefix}/news/authorities`,
+  /** A renewed certificate, which its machine deletes after installing it. */
+  certificate: (machine: string): string => `${prefix}/news/certificate-${machine}`,
+  reports: `${prefix}/machines`,
+  /** The certificates that a machine uses and trusts. */
+  report: (machine: string): string => `${prefix}/machines/${machine}`,
+})
