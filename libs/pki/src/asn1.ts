@@ -135,13 +135,10 @@ export function timeOf(node: Asn1 | undefined): Date {
 }
 
 export function stringOf(node: Asn1 | undefined): string {
-  const text = expectTag(
-    node,
-    tags.utf8String,
-    tags.printableString,
-    tags.ia5String,
-    tags.teletexString,
-    tags.bmpString,
-  )
+  const { utf8String, printableString, ia5String, teletexString, bmpString: bmp } = tags
+  const text = expectTag(node, utf8String, printableString, ia5String, teletexString, bmp)
   return tagOf(text) === tags.utf8String ? bytesOf(text, tags.utf8String).toString('utf8') : String(text.value)
 }
+
+/** The DER of a SEQUENCE, such as a name or a public key. */
+export const encodeSequence = (node: Asn1 | undefined): Buffer => encodeDer(expectTag(node, tags.sequence))

@@ -1,12 +1,14 @@
 /** Creates root and intermediate CAs, and issues server and client certificates (RFC 5280 §4). */
+
 import { type KeyObject, randomBytes } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
 import { type AttributeType, commonNameOf, encodeName, renderName } from './distinguished-name.ts'
-import { PkiError } from './errors.ts'
-import type { Purpose } from './extensions.ts'
+import { notAllowed, PkiError } from './errors.ts'
+import type { KeyUsage, Purpose } from './extensions.ts'
 import { createKey, type KeyType, keyIdOf, keyWeaknessOf, publicKeyDer } from './key.ts'
 import { allowsName, type NameConstraints } from './name-constraints.ts'
+import { joinPem } from './pem.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
 import { isRole, roleUri } from './role.ts'
 import type { CertificateTemplate } from './x509-generators.ts'
@@ -82,14 +84,10 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
 export async function createIntermediate(parent: Authority, options: AuthorityOptions): Promise<Authority> {
   const { subject, keyType, lifetimeMs = 3 * 365 * dayMs, pathLength = 0, nameConstraints, now = new Date() } = options
   const left = parent.certificate.extensions.basicConstraints?.pathLength ?? Number.POSITIVE_INFINITY
-  if (pathLength >= left)
-    throw new PkiError(
-      'pki/not-allowed',
-      `the authority allows ${left} levels of authorities below it, not ${pathLength + 1}`,
-      {
-        hint: 'issue it by the root, or make a root with a larger path length',
-      },
-    )
+  if (pathLength >= left) {
+    const message = `the authority allows ${left} levels of authorities below it, not ${pathLength + 1}`
+    throw notAllowed(message, 'issue it by the root, or make a root with a larger path length')
+  }
   const key = options.key ?? (await createKey(keyType))
   const body = { ...caExtensions(pathLength, nameConstraints), subject: encodeName(subject), subjectKey: key }
   const certificate = await issue(parent, body, lifetimeMs, now)
@@ -123,11 +121,7 @@ export async function issueCertificate(authority: Authority, options: Certificat
 export async function renewCertificate(
   authority: Authority,
   old: Certificate,
-  options: {
-    readonly issuer?: Certificate | undefined
-    readonly lifetimeMs?: number | undefined
-    readonly now?: Date | undefined
-  } = {},
+  options: Pick<CertificateOptions, 'lifetimeMs' | 'now'> & { readonly issuer?: Certificate | undefined } = {},
 ): Promise<Certificate> {
   const { issuer = authority.certificate, now } = options
   if (!isIssuedBy(old, issuer) || old.extensions.basicConstraints !== undefined)
@@ -161,21 +155,15 @@ function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now =
       hint: `it may for ${nameConstraints?.permitted.join(', ') || 'everything but some names'}`,
     })
   // In the RSA key exchange of TLS 1.2 and older, the client encrypts a secret with the server's key.
-  const keyUsage = [
-    'digitalSignature',
-    ...(key.asymmetricKeyType === 'rsa' ? (['keyEncipherment'] as const) : []),
-  ] as const
-  return issue(
-    authority,
-    { subject, subjectKey: key, keyUsage, extKeyUsage: purposes, subjectAltName: names },
-    lifetimeMs,
-    now,
-  )
+  const keyUsage: KeyUsage[] =
+    key.asymmetricKeyType === 'rsa' ? ['digitalSignature', 'keyEncipherment'] : ['digitalSignature']
+  const body = { subject, subjectKey: key, keyUsage, extKeyUsage: purposes, subjectAltName: names }
+  return issue(authority, body, lifetimeMs, now)
 }
 
 /** The text for a server's certificate file: its own certificate, then the intermediates. */
 export const renderChain = (certificate: Certificate, authority: Authority): string =>
-  [certificate, ...authority.chain].map(({ pem }) => pem).join('')
+  joinPem([certificate, ...authority.chain])
 
 function confirmedRole({ profile, subject }: CertificateOptions): readonly AlternativeName[] {
   if (typeof profile !== 'string' || !isRole(profile)) return []
@@ -204,28 +192,21 @@ export const authorityKeyIdOf = ({ certificate, key }: Authority): string =>
 
 type Body = Omit<CertificateTemplate, 'subjectKeyId'>
 
-function issue(
-  authority: Authority,
-  body: Omit<Body, 'issuer' | 'authorityKeyId' | 'notBefore' | 'notAfter'>,
-  lifetimeMs: number,
-  now: Date,
-): Promise<Certificate> {
+type SubjectFields = Omit<Body, 'issuer' | 'authorityKeyId' | 'notBefore' | 'notAfter'>
+
+function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, now: Date): Promise<Certificate> {
   const { certificate: issuer, key } = authority
   const { basicConstraints, keyUsage } = issuer.extensions
   if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
-    throw new PkiError('pki/not-allowed', 'this certificate may not issue others', {
-      hint: 'sign with the certificate and key of an authority',
-    })
+    throw notAllowed('this certificate may not issue others', 'sign with the certificate and key of an authority')
   if (now > issuer.notAfter)
     throw new PkiError('pki/not-allowed', `the authority expired on ${issuer.notAfter.toISOString()}`, {
       hint: 'make a new authority and have it trusted everywhere',
     })
   const notBefore = new Date(Math.max(now.getTime() - backdateMs, issuer.notBefore.getTime()))
   const notAfter = new Date(Math.min(now.getTime() + lifetimeMs, issuer.notAfter.getTime()))
-  return sign(
-    { ...body, issuer: issuer.encoded.subject, authorityKeyId: authorityKeyIdOf(authority), notBefore, notAfter },
-    key,
-  )
+  const authorityKeyId = authorityKeyIdOf(authority)
+  return sign({ ...body, issuer: issuer.encoded.subject, authorityKeyId, notBefore, notAfter }, key)
 }
 
 async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {

@@ -2,8 +2,9 @@
  * Reads certificates (RFC 5280 §4.1). OpenSSL parses each one first and verifies its signature. Names and extensions, which
  * `X509Certificate` exposes only as display text or not at all, are then taken from the same bytes.
  */
+
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { childrenOf, decodeDer, encodeDer, expectTag, explicitTag, findTag, tagOf, tags } from './asn1.ts'
+import { childrenOf, decodeDer, encodeSequence, explicitTag, findTag, tagOf } from './asn1.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformed } from './errors.ts'
 import { decodeExtensions, type Extensions } from './extensions.ts'
@@ -68,10 +69,7 @@ export function decodeCertificate(der: Buffer): Certificate {
     signatureAlgorithm: decodeSignatureAlgorithm(algorithm),
     extensions: decodeExtensions(extensions && childrenOf(extensions, explicitTag(3))[0]),
     fingerprint: x509.fingerprint256.replaceAll(':', '').toLowerCase(),
-    encoded: {
-      subject: encodeDer(expectTag(subject, tags.sequence)),
-      issuer: encodeDer(expectTag(issuer, tags.sequence)),
-    },
+    encoded: { subject: encodeSequence(subject), issuer: encodeSequence(issuer) },
     x509,
   }
 }

@@ -2,12 +2,13 @@
  * Reads and writes cfssl's JSON formats (CSR files, signing profiles and command output), so that its users can keep
  * their files.
  */
+
 import { parseGoDuration } from '@cluster/go-text'
 import * as v from 'valibot'
 import type { Subject } from './authority.ts'
-import { type AttributeType, isAttributeType } from './distinguished-name.ts'
-import { malformed, PkiError } from './errors.ts'
-import type { KeyType } from './key.ts'
+import { isAttributeType } from './distinguished-name.ts'
+import { malformed, notAllowed, PkiError } from './errors.ts'
+import { type KeyType, keyTypes } from './key.ts'
 import type { Profile } from './profile.ts'
 
 const text = v.optional(v.string(), '')
@@ -32,14 +33,9 @@ export type CfsslRequest = {
 /** @throws `pki/malformed`, `pki/weak-key` */
 export function readCfsslRequest(json: string): CfsslRequest {
   const { CN, hosts, key, names, ca } = read(requestSchema, json, 'a request of cfssl')
-  const parts = (names ?? []).flatMap((name) =>
-    Object.entries(name).flatMap(([kind, value]) =>
-      isAttributeType(kind) && value !== '' ? [[kind, value] as const] : [],
-    ),
-  )
-  const common: readonly (readonly [AttributeType, string])[] = CN === '' ? [] : [['CN', CN]]
+  const attributes = [...(names ?? []), { CN }].flatMap((name) => Object.entries(name))
   return {
-    subject: [...parts, ...common],
+    subject: attributes.flatMap(([kind, value]) => (isAttributeType(kind) && value !== '' ? [[kind, value]] : [])),
     names: (hosts ?? []).filter((host) => host !== ''),
     keyType: key === undefined ? 'ecdsa-p256' : keyTypeOf(key.algo, key.size),
     lifetimeMs: ca?.expiry ? durationOf(ca.expiry) : undefined,
@@ -65,11 +61,9 @@ export function readCfsslProfile(json: string, name?: string | undefined): Profi
   const found = name === undefined ? signing.default : signing.profiles[name]
   const called = name === undefined ? 'the default profile' : `the profile ${name}`
   if (found === undefined)
-    throw new PkiError('pki/not-allowed', `there is no profile ${name}`, {
-      hint: `choose one of ${Object.keys(signing.profiles).join(', ')}`,
-    })
+    throw notAllowed(`there is no profile ${name}`, `choose one of ${Object.keys(signing.profiles).join(', ')}`)
   if (found.ca_constraint?.is_ca === true)
-    throw new PkiError('pki/not-allowed', `${called} makes authorities`, { hint: 'make an intermediate instead' })
+    throw notAllowed(`${called} makes authorities`, 'make an intermediate instead')
   const purposes = (['server', 'client'] as const).filter((purpose) => found.usages.includes(`${purpose} auth`))
   if (purposes.length === 0)
     throw new PkiError('pki/not-allowed', `${called} is neither for servers nor for clients`, {
@@ -109,16 +103,10 @@ function read<Schema extends v.GenericSchema>(schema: Schema, json: string, what
 }
 
 function keyTypeOf(algorithm: string, size: number): KeyType {
-  const types: Readonly<Record<string, KeyType>> = {
-    'ecdsa 0': 'ecdsa-p256',
-    'ecdsa 256': 'ecdsa-p256',
-    'ecdsa 384': 'ecdsa-p384',
-    'rsa 0': 'rsa-2048',
-    'rsa 2048': 'rsa-2048',
-    'rsa 3072': 'rsa-3072',
-    'rsa 4096': 'rsa-4096',
-  }
-  const found = algorithm === 'ed25519' ? 'ed25519' : types[`${algorithm} ${size}`]
+  const defaultSize = algorithm === 'rsa' ? 2048 : 256
+  const name =
+    algorithm === 'ed25519' ? algorithm : `${algorithm}-${algorithm === 'ecdsa' ? 'p' : ''}${size || defaultSize}`
+  const found = keyTypes.find((type) => type === name)
   if (found !== undefined) return found
   throw new PkiError('pki/weak-key', `${algorithm} keys of ${size} bits are not made here`, {
     hint: 'use "algo": "ecdsa" with "size": 256, or "rsa" with 2048, 3072 or 4096',

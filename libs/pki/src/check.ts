@@ -2,6 +2,7 @@
  * Lists every reason to refuse a certificate, each with a remedy. The policy is stricter than OpenSSL's: it also
  * refuses weak keys, a missing extended key usage, and host names that are only in the common name.
  */
+
 import { excerpt } from '@cluster/prelude'
 import { coversName } from './alternative-names.ts'
 import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
@@ -56,7 +57,7 @@ const signaturesMax = 64
 /** Validates a certificate, and returns the findings with errors first. An empty list means that it is valid. */
 export function check(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
   const own = checkLeaf(certificate, options)
-  const chains = [...buildChains(certificate, options)].map((chain) => checkChain(chain, options))
+  const chains = [...buildChains(certificate, options)].map((chain) => [...checkChain(chain, options)])
   const [best = [unknownAuthority(certificate, options)]] = chains.toSorted(
     (one, other) => errorsIn(one) - errorsIn(other),
   )
@@ -64,10 +65,8 @@ export function check(certificate: Certificate, options: CheckOptions): readonly
 }
 
 /** Yields the chains from a certificate to a trust anchor. Cross-signed CAs can produce more than one. */
-function* buildChains(
-  certificate: Certificate,
-  { authorities, intermediates = [] }: CheckOptions,
-): Generator<readonly Certificate[]> {
+function* buildChains(certificate: Certificate, options: CheckOptions): Generator<readonly Certificate[]> {
+  const { authorities, intermediates = [] } = options
   const candidates = new Map([...authorities, ...intermediates].map((one) => [one.fingerprint, one]))
   const anchors = new Set(
     authorities.filter((one) => isTrustAnchor(one, authorities)).map(({ fingerprint }) => fingerprint),
@@ -89,104 +88,64 @@ function* buildChains(
   yield* extend([certificate], certificate)
 }
 
-function checkLeaf(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
+function* checkLeaf(certificate: Certificate, options: CheckOptions): Generator<CertificateFinding> {
   const { purpose, name, now = new Date() } = options
   const { basicConstraints, keyUsage, extKeyUsage, subjectAltName: names } = certificate.extensions
-  const findings = [...checkValidityAndKey(certificate, now)]
   const subject = subjectOf(certificate)
-  if (purpose !== undefined && basicConstraints !== undefined)
-    findings.push(
-      error('wrong-purpose', `${subject} is an authority, not a ${purpose}`, `issue a certificate for the ${purpose}`),
-    )
-  else if (purpose !== undefined && !extKeyUsage?.includes(purpose))
-    findings.push(
-      error(
-        'wrong-purpose',
-        `${subject} is not for a ${purpose}${extKeyUsage === undefined ? '' : `, only for: ${extKeyUsage.join(', ')}`}`,
-        `issue one with the profile ${purpose}; members of a store, which are both, need the profile peer`,
-      ),
-    )
-  else if (purpose !== undefined && keyUsage?.includes('digitalSignature') === false)
-    findings.push(
-      error(
-        'wrong-purpose',
-        `the key of ${subject} may not sign, which TLS needs`,
-        `issue one with the profile ${purpose}`,
-      ),
-    )
+  yield* checkValidityAndKey(certificate, now)
+  if (purpose !== undefined) {
+    const hint = `issue one with the profile ${purpose}`
+    if (basicConstraints !== undefined) {
+      const message = `${subject} is an authority, not a ${purpose}`
+      yield error('wrong-purpose', message, `issue a certificate for the ${purpose}`)
+    } else if (!extKeyUsage?.includes(purpose)) {
+      const only = extKeyUsage === undefined ? '' : `, only for: ${extKeyUsage.join(', ')}`
+      const ofMembers = 'members of a store, which are both, need the profile peer'
+      yield error('wrong-purpose', `${subject} is not for a ${purpose}${only}`, `${hint}; ${ofMembers}`)
+    } else if (keyUsage?.includes('digitalSignature') === false) {
+      yield error('wrong-purpose', `the key of ${subject} may not sign, which TLS needs`, hint)
+    }
+  }
   if (name !== undefined && !coversName(names, name)) {
     const valid = names.flatMap(({ kind, value }) => (kind === 'dns' || kind === 'ip' ? excerpt(value) : []))
     const only = valid.length === 0 ? 'it has no names; the common name does not count' : `it is for ${listOf(valid)}`
-    findings.push(
-      error(
-        'wrong-name',
-        `${subject} is not for ${excerpt(name)}: ${only}`,
-        'dial one of its names, or issue one that has this name too',
-      ),
-    )
+    const hint = 'dial one of its names, or issue one that has this name too'
+    yield error('wrong-name', `${subject} is not for ${excerpt(name)}: ${only}`, hint)
   }
-  return findings
 }
 
 /** @param chain the certificate, then its issuers up to the trust anchor */
-function checkChain(chain: readonly Certificate[], options: CheckOptions): readonly CertificateFinding[] {
+function* checkChain(chain: readonly Certificate[], options: CheckOptions): Generator<CertificateFinding> {
   const { purpose, revocationLists, now = new Date() } = options
-  return chain.slice(1).flatMap((issuer, index) => {
+  for (const [index, issuer] of chain.slice(1).entries()) {
     const below = chain.slice(0, index + 1)
     const issued = below[index] ?? issuer
     const { basicConstraints, keyUsage, extKeyUsage, nameConstraints } = issuer.extensions
-    const subject = subjectOf(issuer)
-    const findings = [...checkValidityAndKey(issuer, now)]
+    const mayNot = (kind: CertificateFindingKind, what: string, hint = 'issue it by another authority') =>
+      error(kind, `${subjectOf(issuer)} may not ${what}`, hint)
+
+    yield* checkValidityAndKey(issuer, now)
     // This finding must be an error: `buildChains` did not verify the signature of such a link.
-    if (issued.signatureAlgorithm.scheme === undefined)
-      findings.push(
-        error(
-          'weak-signature',
-          `${subjectOf(issued)} is signed with ${issued.signatureAlgorithm.oid}, which is broken or rare`,
-          'issue it again with SHA-256',
-        ),
-      )
-    if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
-      findings.push(
-        error('not-an-authority', `${subject} may not issue certificates`, 'issue the certificate by an authority'),
-      )
-    else if (
-      below.slice(1).filter((one) => !isSelfIssued(one)).length > (basicConstraints.pathLength ?? chainLengthMax)
-    )
-      findings.push(
-        error(
-          'not-an-authority',
-          `${subject} may not have ${index} levels of authorities below it`,
-          'issue the certificate by a higher authority',
-        ),
-      )
-    if (
-      purpose !== undefined &&
-      extKeyUsage !== undefined &&
-      !extKeyUsage.includes(purpose) &&
-      !extKeyUsage.includes(anyPurpose)
-    )
-      findings.push(
-        error(
-          'wrong-purpose',
-          `${subject} may not issue certificates for a ${purpose}`,
-          'issue it by another authority',
-        ),
-      )
+    if (issued.signatureAlgorithm.scheme === undefined) {
+      const message = `${subjectOf(issued)} is signed with ${issued.signatureAlgorithm.oid}, which is broken or rare`
+      yield error('weak-signature', message, 'issue it again with SHA-256')
+    }
+    const intermediates = below.slice(1).filter((one) => !isSelfIssued(one))
+    if (basicConstraints === undefined || keyUsage?.includes('certSign') === false) {
+      yield mayNot('not-an-authority', 'issue certificates', 'issue the certificate by an authority')
+    } else if (intermediates.length > (basicConstraints.pathLength ?? chainLengthMax)) {
+      const hint = 'issue the certificate by a higher authority'
+      yield mayNot('not-an-authority', `have ${index} levels of authorities below it`, hint)
+    }
+    if (purpose !== undefined && extKeyUsage?.some((one) => one === purpose || one === anyPurpose) === false) {
+      yield mayNot('wrong-purpose', `issue certificates for a ${purpose}`)
+    }
     const outside = below
       .flatMap(({ extensions }) => extensions.subjectAltName)
       .find((name) => nameConstraints !== undefined && !allowsName(nameConstraints, name))
-    if (outside !== undefined)
-      findings.push(
-        error(
-          'name-not-allowed',
-          `${subject} may not issue certificates for ${excerpt(outside.value)}`,
-          'issue it by another authority',
-        ),
-      )
-    if (revocationLists !== undefined) findings.push(...checkRevocation(issued, issuer, revocationLists, now))
-    return findings
-  })
+    if (outside !== undefined) yield mayNot('name-not-allowed', `issue certificates for ${excerpt(outside.value)}`)
+    if (revocationLists !== undefined) yield* checkRevocation(issued, issuer, revocationLists, now)
+  }
 }
 
 function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<CertificateFinding> {
@@ -195,28 +154,18 @@ function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Ce
   const leftMs = notAfter.getTime() - now.getTime()
   const warnMs = Math.min((notAfter.getTime() - notBefore.getTime()) / 3, 30 * dayMs)
   if (leftMs < 0) yield error('expired', `${subject} expired on ${dateOf(notAfter)}`, 'renew it')
-  else if (leftMs < warnMs)
-    yield {
-      kind: 'expires-soon',
-      severity: 'warning',
-      message: `${subject} expires on ${dateOf(notAfter)}`,
-      hint: 'renew it',
-    }
-  if (now < notBefore)
-    yield error(
-      'not-yet-valid',
-      `${subject} is valid from ${dateOf(notBefore)}`,
-      `look at the clocks: here it is ${dateOf(now)}`,
-    )
+  else if (leftMs < warnMs) yield warning('expires-soon', `${subject} expires on ${dateOf(notAfter)}`, 'renew it')
+  if (now < notBefore) {
+    const hint = `look at the clocks: here it is ${dateOf(now)}`
+    yield error('not-yet-valid', `${subject} is valid from ${dateOf(notBefore)}`, hint)
+  }
   const weakness = keyWeaknessOf(publicKey)
   if (weakness !== undefined)
     yield error('weak-key', `${subject} has a weak key: ${weakness}`, 'issue one for a new key')
-  for (const identifier of extensions.unknownCritical)
-    yield error(
-      'unknown-rule',
-      `${subject} has a rule that must be obeyed but is not known here: ${identifier}`,
-      'issue one without it',
-    )
+  for (const identifier of extensions.unknownCritical) {
+    const message = `${subject} has a rule that must be obeyed but is not known here: ${identifier}`
+    yield error('unknown-rule', message, 'issue one without it')
+  }
 }
 
 /** An expired CRL is still accepted for a day, so that a short outage of the CA does not lock out all clients. */
@@ -233,21 +182,15 @@ function* checkRevocation(
   const revocation = lists.map(({ revoked }) => revoked.get(certificate.serial)).find((found) => found !== undefined)
   const hint = 'make a new revocation list and copy it to here'
   const untilMs = Math.max(...lists.map(({ nextUpdate }) => nextUpdate.getTime()))
-  if (revocation !== undefined)
-    yield error(
-      'revoked',
-      `${subject} was revoked on ${dateOf(revocation.at)} (${revocation.reason})`,
-      'issue a new one for a new key',
-    )
-  else if (lists.length === 0)
+  if (revocation !== undefined) {
+    const message = `${subject} was revoked on ${dateOf(revocation.at)} (${revocation.reason})`
+    yield error('revoked', message, 'issue a new one for a new key')
+  } else if (lists.length === 0) {
     yield error('revocation-unknown', `there is no revocation list of ${subjectOf(issuer)}`, hint)
-  else if (untilMs < now.getTime())
-    yield {
-      kind: 'revocation-unknown',
-      severity: untilMs + graceMs < now.getTime() ? 'error' : 'warning',
-      message: `the revocation list of ${subjectOf(issuer)} was valid until ${dateOf(new Date(untilMs))}`,
-      hint,
-    }
+  } else if (untilMs < now.getTime()) {
+    const message = `the revocation list of ${subjectOf(issuer)} was valid until ${dateOf(new Date(untilMs))}`
+    yield (untilMs + graceMs < now.getTime() ? error : warning)('revocation-unknown', message, hint)
+  }
 }
 
 function unknownAuthority(certificate: Certificate, { authorities }: CheckOptions): CertificateFinding {
@@ -264,12 +207,15 @@ function unknownAuthority(certificate: Certificate, { authorities }: CheckOption
 
 const anyPurpose = '2.5.29.37.0'
 
-const error = (kind: CertificateFindingKind, message: string, hint: string): CertificateFinding => ({
-  kind,
-  severity: 'error',
-  message,
-  hint,
-})
+const finding =
+  (severity: CertificateFinding['severity']) =>
+  (kind: CertificateFindingKind, message: string, hint: string): CertificateFinding => ({
+    kind,
+    severity,
+    message,
+    hint,
+  })
+const [error, warning] = [finding('error'), finding('warning')]
 const errorsIn = (findings: readonly CertificateFinding[]): number =>
   findings.filter(({ severity }) => severity === 'error').length
 const subjectOf = ({ subject }: Certificate): string => renderName(subject)

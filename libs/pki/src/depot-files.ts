@@ -1,7 +1,8 @@
 /** The directory of a depot. Files are written atomically, and a file with unsafe permissions is not read. */
+
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { createFile, overwriteFile } from './durable-write.ts'
+import { type AtomicWriteOptions, writeFileAtomic } from '@cluster/fs'
 import { PkiError } from './errors.ts'
 
 /**
@@ -34,7 +35,7 @@ export class DepotFiles {
   async create(file: string, text: string, privacy: FilePrivacy = 'public'): Promise<void> {
     await this.#makeFolder()
     try {
-      await createFile(this.path(file), text, modes[privacy])
+      await this.#write(file, text, { mode: modes[privacy], exclusive: true })
     } catch (error) {
       if (!isErrno(error, 'EEXIST')) throw error
       throw new PkiError('pki/exists', `${this.path(file)} is there already`, {
@@ -57,7 +58,14 @@ export class DepotFiles {
   }
 
   overwrite(file: string, text: string, privacy: FilePrivacy = 'public'): Promise<void> {
-    return overwriteFile(this.path(file), text, modes[privacy])
+    return this.#write(file, text, { mode: modes[privacy] })
+  }
+
+  /** The file and its directory are both flushed, because a private key that a power cut loses cannot be recreated. */
+  async #write(file: string, text: string, options: AtomicWriteOptions): Promise<void> {
+    await writeFileAtomic(this.path(file), text, { ...options, fsync: true })
+    const directory = await open(this.#folder)
+    await directory.sync().finally(() => directory.close())
   }
 
   remove(...files: readonly string[]): Promise<unknown> {

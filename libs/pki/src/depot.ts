@@ -3,6 +3,7 @@
  * `.crt`. We add `ca.journal`, which records every issued certificate, and `ca.crl`, which is built from it. During a
  * CA rotation there are also `ca.next.*` and `ca.old.*`.
  */
+
 import type { KeyObject } from 'node:crypto'
 import { type Authority, authorityOf, renewCertificate } from './authority.ts'
 import { type Certificate, isIssuedBy, isSelfIssued, readCertificate, readCertificates } from './certificate.ts'
@@ -11,6 +12,7 @@ import { renderName } from './distinguished-name.ts'
 import { PkiError } from './errors.ts'
 import { appendToJournal, type JournalEntry, readJournal } from './journal.ts'
 import { readKey, renderKey } from './key.ts'
+import { joinPem } from './pem.ts'
 import { dayMs } from './profile.ts'
 import { type CertificateRequest, readRequest } from './request.ts'
 import {
@@ -47,7 +49,7 @@ export class Depot {
   }
 
   /** @throws `pki/exists` */
-  async createAuthority(authority: Authority, passphrase?: Passphrase | undefined): Promise<void> {
+  async createAuthority(authority: Authority, passphrase?: Passphrase): Promise<void> {
     await this.#saveAuthority('ca', authority, passphrase)
     // etcd-ca keeps its next serial number here, and refuses a depot without the file. Our serial numbers are random.
     await this.#files.create('ca.crt.info', '1', 'secret')
@@ -59,7 +61,7 @@ export class Depot {
   }
 
   /** @throws `pki/not-found`, `pki/unsafe-mode`, `pki/wrong-passphrase`, `pki/malformed` */
-  readAuthority(passphrase?: Passphrase | undefined): Promise<Authority> {
+  readAuthority(passphrase?: Passphrase): Promise<Authority> {
     return this.#openAuthority('ca', passphrase)
   }
 
@@ -104,8 +106,8 @@ export class Depot {
   async createRequest(
     name: string,
     request: CertificateRequest,
-    key?: KeyObject | undefined,
-    passphrase?: Passphrase | undefined,
+    key?: KeyObject,
+    passphrase?: Passphrase,
   ): Promise<void> {
     const files = filesOf(name)
     const current = (await this.list()).find((entry) => entry.name === name)
@@ -172,7 +174,7 @@ export class Depot {
    *
    * @returns the serial numbers that were not revoked before
    */
-  async revoke(name: string, reason: RevocationReason, now: Date = new Date()): Promise<readonly string[]> {
+  async revoke(name: string, reason: RevocationReason, now = new Date()): Promise<readonly string[]> {
     const journal = await this.#journal()
     const known = journal.flatMap((entry) => (entry.kind === 'issued' && entry.holder === name ? [entry.serial] : []))
     const before = revokedIn(journal)
@@ -191,10 +193,7 @@ export class Depot {
   }
 
   /** Rebuilds `ca.crl` from the journal. During a rotation it holds one CRL for each of the two CAs. */
-  async publishRevocationLists(
-    passphrase?: Passphrase | undefined,
-    now: Date = new Date(),
-  ): Promise<readonly RevocationList[]> {
+  async publishRevocationLists(passphrase?: Passphrase, now = new Date()): Promise<readonly RevocationList[]> {
     const signers = [await this.readAuthority(passphrase)]
     if ((await this.readRotation()) === 'signing') {
       const old = await this.#openAuthority('ca.old', passphrase)
@@ -205,7 +204,7 @@ export class Depot {
       const journal = await this.#journal()
       const revoked = revokedIn(journal, now)
       const lists = await Promise.all(signers.map((authority) => createRevocationList(authority, { revoked, now })))
-      await this.#files.overwrite('ca.crl', lists.map(({ pem }) => pem).join(''))
+      await this.#files.overwrite('ca.crl', joinPem(lists))
       // Repeat if the journal has grown: another process may have published a revocation that this write has just
       // overwritten.
       if ((await this.#journal()).length === journal.length) return lists
@@ -219,7 +218,7 @@ export class Depot {
   }
 
   /** Begins a CA rotation. @param passphrase the passphrase of the current CA's key */
-  async prepareRotation(next: Authority, passphrase?: Passphrase | undefined): Promise<void> {
+  async prepareRotation(next: Authority, passphrase?: Passphrase): Promise<void> {
     if ((await this.readRotation()) !== 'none') throw outOfTurn()
     // Verify the passphrase. Both keys are opened together until the rotation ends, so they must share it.
     await this.readAuthority(passphrase)
@@ -232,7 +231,7 @@ export class Depot {
    *
    * @returns the names of the hosts whose new certificate must be deployed
    */
-  async reissueWithNextCa(passphrase?: Passphrase | undefined, now: Date = new Date()): Promise<readonly string[]> {
+  async reissueWithNextCa(passphrase?: Passphrase, now = new Date()): Promise<readonly string[]> {
     if ((await this.readRotation()) === 'none') throw outOfTurn()
     if ((await this.readRotation()) === 'prepared') await this.#putNextInPlace(passphrase)
     const [authority, old] = [await this.readAuthority(passphrase), await this.#openAuthority('ca.old', passphrase)]
@@ -270,18 +269,15 @@ export class Depot {
   async #saveAuthority(file: string, { certificate, key, chain }: Authority, passphrase?: Passphrase): Promise<void> {
     // The key is written first, so that a crash cannot leave a CA certificate without its key.
     await this.#files.create(`${file}.key`, renderKey(key, passphrase), 'secret')
-    await this.#files.create(`${file}.crt`, [certificate, ...chain.slice(1)].map(({ pem }) => pem).join(''))
+    await this.#files.create(`${file}.crt`, joinPem([certificate, ...chain.slice(1)]))
   }
 
   async #openAuthority(file: string, passphrase?: Passphrase): Promise<Authority> {
     const key = await readKey(await this.#files.read(`${file}.key`, 'secret'), passphrase)
     const chain = readCertificates(await this.#files.read(`${file}.crt`))
     const [certificate = readCertificate('')] = chain
-    return authorityOf(
-      certificate,
-      key,
-      chain.filter((one) => !isSelfIssued(one)),
-    )
+    const intermediates = chain.filter((one) => !isSelfIssued(one))
+    return authorityOf(certificate, key, intermediates)
   }
 
   #journal(): Promise<readonly JournalEntry[]> {
@@ -312,17 +308,12 @@ const issued = (holder: string, { serial, subject, notBefore, notAfter }: Certif
  * the lifetime of a CRL.
  */
 function revokedIn(journal: readonly JournalEntry[], now?: Date): ReadonlyMap<string, Revocation> {
-  const ends = new Map(
-    journal.flatMap((entry) => (entry.kind === 'issued' ? [[entry.serial, Date.parse(entry.until)]] : [])),
-  )
+  const issuances = journal.filter((entry) => entry.kind === 'issued')
+  const ends = new Map(issuances.map(({ serial, until }) => [serial, Date.parse(until)]))
   const isNeeded = (serial: string): boolean =>
     now === undefined || (ends.get(serial) ?? Number.POSITIVE_INFINITY) + 7 * dayMs > now.getTime()
-  const entries = journal.flatMap((entry) =>
-    entry.kind === 'revoked' && isNeeded(entry.serial)
-      ? [[entry.serial, { at: new Date(entry.at), reason: entry.reason }] as const]
-      : [],
-  )
-  return new Map(entries)
+  const revoked = journal.filter((entry) => entry.kind === 'revoked').filter(({ serial }) => isNeeded(serial))
+  return new Map(revoked.map(({ serial, at, reason }) => [serial, { at: new Date(at), reason }]))
 }
 
 /** The file names of a host. The name is validated, because it becomes part of a path. @throws `pki/invalid-name` */

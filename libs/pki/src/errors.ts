@@ -28,3 +28,6 @@ export class PkiError extends ClusterError<PkiErrorCode> {
 
 export const malformed = (reason: string, cause?: unknown): PkiError =>
   new PkiError('pki/malformed', reason, { hint: 'make the file again, or ask whoever made it', cause })
+
+/** A `pki/not-allowed` error. */
+export const notAllowed = (message: string, hint: string) => new PkiError('pki/not-allowed', message, { hint })

@@ -27,7 +27,7 @@ export {
 export { type CertificateFinding, type CertificateFindingKind, type CheckOptions, check } from './check.ts'
 export { PkiError, type PkiErrorCode } from './errors.ts'
 export type { Purpose } from './extensions.ts'
-export { createKey, type KeyType, keyIdOf, readKey, renderKey } from './key.ts'
+export { createKey, type KeyType, keyIdOf, keyTypes, readKey, renderKey } from './key.ts'
 export type { NameConstraints } from './name-constraints.ts'
 export { joinPem } from './pem.ts'
 export { encodePkcs12, type Pkcs12Options } from './pkcs12.ts'

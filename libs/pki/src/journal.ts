@@ -2,6 +2,7 @@
  * The CA's journal: one JSON line for each issued certificate and each revocation. It is the only record of
  * certificates that were replaced by a renewal, which must remain revocable.
  */
+
 import { open, readFile } from 'node:fs/promises'
 import * as v from 'valibot'
 import { malformed } from './errors.ts'
@@ -57,9 +58,7 @@ function parseEntry(line: string, path: string): JournalEntry {
   try {
     return v.parse(entrySchema, JSON.parse(line))
   } catch (cause) {
-    throw malformed(
-      `${path} has a line that cannot be read: without it, revoked certificates could be taken for valid`,
-      cause,
-    )
+    const danger = 'without it, revoked certificates could be taken for valid'
+    throw malformed(`${path} has a line that cannot be read: ${danger}`, cause)
   }
 }

@@ -1,4 +1,5 @@
 /** Generates, reads and writes private keys, and decides which keys are strong enough. */
+
 import {
   type AsymmetricKeyDetails,
   createCipheriv,
@@ -26,26 +27,18 @@ import {
 import { PkiError } from './errors.ts'
 import { renderPem } from './pem.ts'
 
+/** The kinds of keys that `createKey` generates. */
+export const keyTypes = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096'] as const
+
 /** P-256 is fast and supported everywhere. RSA is for clients from before 2014. */
-export type KeyType = 'ecdsa-p256' | 'ecdsa-p384' | 'ed25519' | 'rsa-2048' | 'rsa-3072' | 'rsa-4096'
+export type KeyType = (typeof keyTypes)[number]
 
 const generate = promisify(generateKeyPair)
 
 export async function createKey(type: KeyType = 'ecdsa-p256'): Promise<KeyObject> {
-  switch (type) {
-    case 'ecdsa-p256':
-      return (await generate('ec', { namedCurve: 'P-256' })).privateKey
-    case 'ecdsa-p384':
-      return (await generate('ec', { namedCurve: 'P-384' })).privateKey
-    case 'ed25519':
-      return (await generate('ed25519', undefined)).privateKey
-    case 'rsa-2048':
-    case 'rsa-3072':
-    case 'rsa-4096':
-      return (await generate('rsa', { modulusLength: Number(type.slice(4)) })).privateKey
-    default:
-      return type satisfies never
-  }
+  if (type === 'ed25519') return (await generate('ed25519', undefined)).privateKey
+  if (type.startsWith('rsa-')) return (await generate('rsa', { modulusLength: Number(type.slice(4)) })).privateKey
+  return (await generate('ec', { namedCurve: `P-${type.slice(-3)}` })).privateKey
 }
 
 /**
@@ -100,10 +93,7 @@ export function encryptKey(key: KeyObject, passphrase: string | Buffer): Asn1 {
 /**
  * Encrypts with PBES2 (RFC 8018): PBKDF2 and AES-256-CBC. `scheme` is the AlgorithmIdentifier with the salt and the IV.
  */
-export function encryptPbes2(
-  passphrase: string | Buffer,
-  plain: Buffer,
-): { readonly scheme: Asn1; readonly encrypted: Buffer } {
+export function encryptPbes2(passphrase: string | Buffer, plain: Buffer) {
   const [salt, iv] = [randomBytes(16), randomBytes(16)]
   const cipher = createCipheriv('aes-256-cbc', pbkdf2Sync(passphrase, salt, iterations, 32, 'sha256'), iv)
   const encrypted = Buffer.concat([cipher.update(plain), cipher.final()])

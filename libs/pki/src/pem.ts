@@ -5,11 +5,8 @@ import { malformed } from './errors.ts'
 const sizeBytesMax = 16 * 1024 * 1024
 
 export function renderPem(label: string, der: Uint8Array): string {
-  const lines =
-    Buffer.from(der)
-      .toString('base64')
-      .match(/.{1,64}/g) ?? []
-  return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ''].join('\n')
+  const base64 = Buffer.from(der).toString('base64')
+  return [`-----BEGIN ${label}-----`, ...(base64.match(/.{1,64}/g) ?? []), `-----END ${label}-----`, ''].join('\n')
 }
 
 /** Concatenates certificates or CRLs into the text of one file. */

@@ -2,13 +2,14 @@
  * Certificate signing requests (PKCS#10, RFC 2986). A request proves only that its sender has the private key. The CA
  * decides what goes into the certificate.
  */
+
 import type { KeyObject } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
-import { type Asn1, childrenOf, decodeDer, encodeDer, expectTag, explicitTag, objectIdOf, tags } from './asn1.ts'
+import { type Asn1, childrenOf, decodeDer, encodeSequence, explicitTag, objectIdOf, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
 import { type Certificate, readPublicKey } from './certificate.ts'
 import { type DistinguishedName, decodeName, encodeName, isAttributeType } from './distinguished-name.ts'
-import { malformed, PkiError } from './errors.ts'
+import { malformed, notAllowed, PkiError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { derBlocksOf, renderPem } from './pem.ts'
 import { profiles } from './profile.ts'
@@ -26,15 +27,10 @@ export type CertificateRequest = {
 const extensionRequest = '1.2.840.113549.1.9.14'
 
 /** Creates a request that is signed with the private key `key`. @throws `pki/invalid-name` */
-export async function createRequest({
-  subject,
-  key,
-  names = [],
-}: {
-  readonly subject: Subject
-  readonly key: KeyObject
-  readonly names?: readonly string[] | undefined
-}): Promise<CertificateRequest> {
+export async function createRequest(
+  options: Pick<CertificateOptions, 'subject' | 'key' | 'names'>,
+): Promise<CertificateRequest> {
+  const { subject, key, names = [] } = options
   const { generateRequest } = await import('./x509-generators.ts')
   return decodeRequest(await generateRequest(encodeName(subject), key, names.map(parseAlternativeName)))
 }
@@ -55,14 +51,10 @@ export async function signRequest(
   request: CertificateRequest,
   options: Omit<CertificateOptions, 'key' | 'subject'> & { readonly subject?: Subject | undefined },
 ): Promise<Certificate> {
-  if (request.requestsCa)
-    throw new PkiError(
-      'pki/not-allowed',
-      'the request asks for an authority, which could issue certificates for everybody',
-      {
-        hint: 'make an intermediate on purpose, or make the request without CA:TRUE',
-      },
-    )
+  if (request.requestsCa) {
+    const hint = 'make an intermediate on purpose, or make the request without CA:TRUE'
+    throw notAllowed('the request asks for an authority, which could issue certificates for everybody', hint)
+  }
   const { purposes } = typeof options.profile === 'string' ? profiles[options.profile] : options.profile
   const asked = request.names.filter(({ kind }) => kind === 'dns' || kind === 'ip').map(({ value }) => value)
   return await issueCertificate(authority, {
@@ -79,16 +71,13 @@ function decodeRequest(bytes: Buffer): CertificateRequest {
   const { fields, signed } = decodeSigned(decodeDer(bytes))
   const [, name, keyInfo, attributes] = fields
   const subject = decodeName(name)
-  const publicKey = readPublicKey(encodeDer(expectTag(keyInfo, tags.sequence)))
+  const publicKey = readPublicKey(encodeSequence(keyInfo))
   const extensions = decodeExtensions(attributes && requestedExtensions(attributes))
-  if (signed.algorithm.scheme === undefined)
-    throw new PkiError(
-      'pki/bad-signature',
-      `the request is signed with ${signed.algorithm.oid}, which is broken or rare`,
-      {
-        hint: 'make a new request with SHA-256',
-      },
-    )
+  const { scheme, oid } = signed.algorithm
+  if (scheme === undefined)
+    throw new PkiError('pki/bad-signature', `the request is signed with ${oid}, which is broken or rare`, {
+      hint: 'make a new request with SHA-256',
+    })
   if (!isSignedBy(signed, publicKey))
     throw new PkiError('pki/bad-signature', 'the request is not signed by the key in it', {
       hint: 'make a new request where the private key is',

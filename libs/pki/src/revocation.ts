@@ -4,8 +4,7 @@ import {
   type Asn1,
   childrenOf,
   decodeDer,
-  encodeDer,
-  expectTag,
+  encodeSequence,
   explicitTag,
   findTag,
   integerOf,
@@ -16,7 +15,7 @@ import {
 import { type Authority, authorityKeyIdOf } from './authority.ts'
 import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
-import { malformed, PkiError } from './errors.ts'
+import { malformed, notAllowed } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { derBlocksOf, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
@@ -71,14 +70,10 @@ export async function createRevocationList(
   options: RevocationListOptions = {},
 ): Promise<RevocationList> {
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
-  if (!canSignCrls(authority.certificate))
-    throw new PkiError(
-      'pki/not-allowed',
-      'this authority may not sign revocation lists: servers go on to accept what was revoked',
-      {
-        hint: 'replace it by a new one, as all authorities that etcd-ca made',
-      },
-    )
+  if (!canSignCrls(authority.certificate)) {
+    const hint = 'replace it by a new one, as all authorities that etcd-ca made'
+    throw notAllowed('this authority may not sign revocation lists: servers go on to accept what was revoked', hint)
+  }
   const template = {
     issuer: authority.certificate.encoded.subject,
     authorityKeyId: authorityKeyIdOf(authority),
@@ -124,18 +119,16 @@ function decodeList(bytes: Buffer): RevocationList {
     thisUpdate: timeOf(thisUpdate),
     nextUpdate: timeOf(nextUpdate),
     revoked: new Map(entries === undefined ? [] : childrenOf(entries).map(decodeEntry)),
-    encoded: { issuer: encodeDer(expectTag(issuer, tags.sequence)), signed },
+    encoded: { issuer: encodeSequence(issuer), signed },
   }
 }
 
 function decodeEntry(entry: Asn1): readonly [string, Revocation] {
   const [serial, date, extensions] = childrenOf(entry)
   const { reasonCode } = decodeExtensions(extensions)
-  const reason = Object.entries(reasonCodes).find(([, code]) => code === reasonCode)?.[0]
-  return [
-    renderSerial(integerOf(serial)),
-    { at: timeOf(date), reason: isRevocationReason(reason) ? reason : 'unspecified' },
-  ]
+  const reasons = Object.keys(reasonCodes).filter(isRevocationReason)
+  const reason = reasons.find((name) => reasonCodes[name] === reasonCode) ?? 'unspecified'
+  return [renderSerial(integerOf(serial)), { at: timeOf(date), reason }]
 }
 
 export const isRevocationReason = (text: string | undefined): text is RevocationReason =>

@@ -23,16 +23,16 @@ export const roleUri = (role: CertificateRole, holder: string): AlternativeName 
 })
 
 /** Whether an alternative name is a role URI. */
-export const isRoleUri = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
+const isRoleUri = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
 
 /**
  * The role in a certificate, and the machine ID or user name that holds it. Validate the certificate before you rely on
  * this.
  */
-export function roleOf({
-  extensions,
-}: Certificate): { readonly role: CertificateRole; readonly holder: string } | undefined {
-  const [claim, ...others] = extensions.subjectAltName.filter(isRoleUri)
+export function roleOf(
+  certificate: Certificate,
+): { readonly role: CertificateRole; readonly holder: string } | undefined {
+  const [claim, ...others] = certificate.extensions.subjectAltName.filter(isRoleUri)
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
   // This library never issues two roles in one certificate, so such a certificate gets none.
   if (others.length > 0 || !isRole(role)) return undefined

@@ -6,7 +6,7 @@ import 'reflect-metadata'
 import { type KeyObject, webcrypto } from 'node:crypto'
 import * as x509 from '@peculiar/x509'
 import type { AlternativeName } from './alternative-names.ts'
-import { encodeDer, integer } from './asn1.ts'
+import { type Asn1, encodeDer, integer } from './asn1.ts'
 import { PkiError } from './errors.ts'
 import {
   type CaConstraints,
@@ -37,30 +37,19 @@ export type CertificateTemplate = {
 }
 
 /** @returns DER */
-export async function generateCertificate(
-  template: CertificateTemplate,
-  serial: string,
-  issuerKey: KeyObject,
-): Promise<Buffer> {
+export async function generateCertificate(template: CertificateTemplate, serial: string, issuerKey: KeyObject) {
   const { basicConstraints, keyUsage, extKeyUsage, subjectAltName = [], nameConstraints } = template
   const subject = nameOf(template.subject)
+  const keyUsageFlags = keyUsage.reduce((flags, usage) => flags | (1 << keyUsageBits.indexOf(usage)), 0)
   const extensions = [
     new x509.BasicConstraintsExtension(basicConstraints !== undefined, basicConstraints?.pathLength, true),
-    new x509.KeyUsagesExtension(
-      keyUsage.reduce((flags, usage) => flags | (1 << keyUsageBits.indexOf(usage)), 0),
-      true,
-    ),
+    new x509.KeyUsagesExtension(keyUsageFlags, true),
     extKeyUsage && new x509.ExtendedKeyUsageExtension(extKeyUsage.map((purpose) => purposeOids[purpose])),
     // With an empty subject the extension must be critical (RFC 5280 §4.2.1.6).
     subjectAltName.length === 0
       ? undefined
       : new x509.SubjectAlternativeNameExtension(subjectAltName.map(generalNameOf), subject.toJSON().length === 0),
-    nameConstraints &&
-      new x509.Extension(
-        extensionOids.nameConstraints,
-        true,
-        bufferOf(encodeDer(encodeNameConstraints(nameConstraints))),
-      ),
+    nameConstraints && extensionOf('nameConstraints', true, encodeNameConstraints(nameConstraints)),
     new x509.SubjectKeyIdentifierExtension(template.subjectKeyId),
     new x509.AuthorityKeyIdentifierExtension(template.authorityKeyId),
   ]
@@ -78,11 +67,7 @@ export async function generateCertificate(
 }
 
 /** @param subject DER @returns DER */
-export async function generateRequest(
-  subject: Buffer,
-  key: KeyObject,
-  names: readonly AlternativeName[],
-): Promise<Buffer> {
+export async function generateRequest(subject: Buffer, key: KeyObject, names: readonly AlternativeName[]) {
   const { signingAlgorithm, signingKey } = await signerOf(key)
   const publicKey = await webcrypto.subtle.importKey('spki', publicKeyDer(key), signingAlgorithm, true, ['verify'])
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
@@ -120,7 +105,7 @@ export async function generateCrl(template: CrlTemplate, issuerKey: KeyObject): 
     })),
     extensions: [
       new x509.AuthorityKeyIdentifierExtension(template.authorityKeyId),
-      new x509.Extension(extensionOids.crlNumber, false, bufferOf(encodeDer(integer(template.crlNumber)))),
+      extensionOf('crlNumber', false, integer(template.crlNumber)),
     ],
   })
   return Buffer.from(crl.rawData)
@@ -154,6 +139,8 @@ function generalNameOf({ kind, value }: AlternativeName): x509.JsonGeneralName {
 }
 
 const bufferOf = (bytes: Buffer): ArrayBuffer => Uint8Array.from(bytes).buffer
+const extensionOf = (name: keyof typeof extensionOids, isCritical: boolean, value: Asn1): x509.Extension =>
+  new x509.Extension(extensionOids[name], isCritical, bufferOf(encodeDer(value)))
 const nameOf = (der: Buffer): x509.Name => new x509.Name(bufferOf(der))
 /** RFC 5280 §4.1.2.5.2 forbids fractions of a second. */
 const wholeSeconds = (date: Date): Date => new Date(Math.floor(date.getTime() / 1000) * 1000)
