@@ -1,9 +1,9 @@
 /** Dry run: applies changes to the planner's model, plans, and rolls everything back. */
-import type { ClusterChange } from './change.ts'
+
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { LoadChanges } from './indexes/machine-table.ts'
-import type { ClusterTask, Unit } from './model.ts'
+import type { ClusterChange, ClusterTask, Unit } from './model.ts'
 import { compareText } from './order.ts'
 
 /** The result of planning after a change. */
@@ -38,7 +38,9 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   const orphans = [...stored.orphans]
   const toReview = Array.from(review.members, ({ unit }) => unit.name)
   // A changed unit gets a new entry object, so these units are tracked by name.
-  const named = new Map(changes.flatMap((change) => unitOf(change) ?? []).map((name) => [name, storedOf(model, name)]))
+  const named = new Map(
+    changes.flatMap((change) => unitOf(change) ?? []).map((name) => [name, units.byName(name)?.storedMachine]),
+  )
   const loadsBefore: LoadChanges = new Map()
   const storedBefore = new Map<UnitEntry, string | undefined>()
 
@@ -52,8 +54,12 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   const replan = plan()
   stored.noteChanges(undefined)
   const moves: DryRun['moves'][number][] = []
-  for (const [name, from] of named) noteMove(moves, units.byName(name), from)
-  for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(moves, entry, from)
+  const noteMove = (entry: UnitEntry | undefined, from: string | undefined): void => {
+    const to = entry?.storedMachine
+    if (entry !== undefined && to !== undefined && to !== from) moves.push({ unit: entry.unit.name, from, to })
+  }
+  for (const [name, from] of named) noteMove(units.byName(name), from)
+  for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(entry, from)
   const answer = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
   machines.trackLoads(undefined)
 
@@ -96,8 +102,6 @@ const unitOf = (change: ClusterChange): string | undefined => {
   return change.kind === 'remove-unit' ? change.unit : undefined
 }
 
-const storedOf = ({ units }: ClusterModel, name: string): string | undefined => units.byName(name)?.storedMachine
-
 /** The change that undoes `change`. It does not restore placements. */
 function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterChange): ClusterChange {
   if (change.kind === 'put-unit' || change.kind === 'remove-unit') {
@@ -128,9 +132,4 @@ function changedLoads(notes: LoadChanges, { machines }: ClusterModel): DryRun['l
     if (after !== before) changed.push({ machine: machine.id, before, after })
   }
   return changed.sort((one, other) => compareText(one.machine, other.machine))
-}
-
-function noteMove(moves: DryRun['moves'][number][], entry: UnitEntry | undefined, from: string | undefined): void {
-  const to = entry?.storedMachine
-  if (entry !== undefined && to !== undefined && to !== from) moves.push({ unit: entry.unit.name, from, to })
 }

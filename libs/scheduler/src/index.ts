@@ -5,7 +5,6 @@
  * @packageDocumentation
  */
 
-export type { ClusterChange } from './change.ts'
 export type { DryRun, Replan } from './dry-run.ts'
 export { SchedulerError, type SchedulerErrorCode } from './errors.ts'
 export { explain } from './explain/explain.ts'
@@ -20,7 +19,7 @@ export {
   whatIf,
   worstLoss,
 } from './explain/what-if.ts'
-export type { ClusterState, ClusterTask, Machine, Placement, TargetState, Unit } from './model.ts'
+export type { ClusterChange, ClusterState, ClusterTask, Machine, Placement, TargetState, Unit } from './model.ts'
 export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
 export { type UnitData, type UnitFromTextOptions, type UnitOptions, unitFromData, unitFromText } from './unit-from.ts'

@@ -49,10 +49,7 @@ export type ClusterState = {
 }
 
 /** A unit and the machine it is on. */
-export type Placement = {
-  readonly unit: string
-  readonly machine: string
-}
+export type Placement = { readonly unit: string; readonly machine: string }
 
 /** One write of the engine, with the reason that it logs. */
 export type ClusterTask = {
@@ -66,12 +63,7 @@ export type ClusterTask = {
 export type AgentState = 'inactive' | 'loaded' | 'launched'
 
 /** A unit as this machine should have it. */
-export type TargetUnit = {
-  readonly name: string
-  readonly targetState?: TargetState | undefined
-  /** See `Unit.unknownTargetState`. */
-  readonly unknownTargetState?: string | undefined
-  readonly hash: string
+export type TargetUnit = Pick<Unit, 'name' | 'targetState' | 'unknownTargetState' | 'hash'> & {
   /** The service has already run to its end, so a new machine loads it but does not start it. */
   readonly hasEnded?: boolean | undefined
 }
@@ -90,3 +82,20 @@ export type CurrentUnit = {
 export type MachineTask =
   | { readonly kind: 'load' | 'unload' | 'start' | 'restart' | 'stop'; readonly unit: string; readonly reason: string }
   | { readonly kind: 'reload'; readonly reason: string }
+
+/** One change to the units or machines of a cluster. */
+export type ClusterChange =
+  /**
+   * Adds a unit, or replaces its text, target state or machine. A unit given without `machine` becomes unplaced;
+   * `Planner.unitByName` returns it with its current one. A new unit takes over an orphaned target of the same name.
+   */
+  | { readonly kind: 'put-unit'; readonly unit: Unit }
+  /** Removes the unit and its target. */
+  | { readonly kind: 'remove-unit'; readonly unit: string }
+  /** Adds a machine, or replaces its metadata or cordon. */
+  | { readonly kind: 'put-machine'; readonly machine: Machine }
+  /**
+   * Removes a machine. With `mayBeAlive` its loss is not confirmed yet; the caller sends the change again without the
+   * flag when it is.
+   */
+  | { readonly kind: 'remove-machine'; readonly machine: string; readonly mayBeAlive?: boolean | undefined }

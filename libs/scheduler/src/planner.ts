@@ -3,12 +3,11 @@
  * affects. Under every policy the result equals a plan from scratch.
  */
 
-import type { ClusterChange } from './change.ts'
 import { type DryRun, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { byName } from './indexes/entries.ts'
 import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
-import type { ClusterState, Machine, Unit } from './model.ts'
+import type { ClusterChange, ClusterState, Machine, Unit } from './model.ts'
 import { compareText } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
 import { decide, pruneReviewQueue } from './rules/decide.ts'

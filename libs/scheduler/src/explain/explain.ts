@@ -9,7 +9,7 @@ import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineVerdict, Verdict } from '../rules/placement-rules.ts'
 import { isWanted } from '../rules/target-state.ts'
 import { targetUnits } from '../rules/target-units.ts'
-import type { ExplainOptions, Explanation, MachineExplanation, PeerState, Situation } from './explanation.ts'
+import type { ExplainOptions, Explanation, PeerState, Situation } from './explanation.ts'
 import { explanationLines } from './explanation-lines.ts'
 import { findMachineOfCycles } from './machine-of-cycles.ts'
 import { createRuleLines } from './rule-line.ts'
@@ -37,6 +37,7 @@ export function explain(
     unit !== undefined && isGlobal
       ? globalVerdicts(planner, unit)
       : withDrained(planner.ableToRun(unitName), drained, unit?.machine)
+  const lineOf = textOf && createRuleLines(textOf)
   const facts = {
     unit: unitName,
     targetState: unit?.targetState,
@@ -44,33 +45,20 @@ export function explain(
       unit === undefined
         ? unknown(planner, unitName)
         : situationOf(planner, unit, { from: before?.machine, verdicts, drained: drained.map(({ id }) => id) }),
-    machines: withLines(unitName, verdicts, textOf),
+    machines: lineOf ? verdicts.map((each) => ({ ...each, line: lineOf(unitName, each.verdict) })) : verdicts,
     peers: (unit?.requirements.machineOf ?? []).map((peer) => peerState(unitByName, peer, planner.policy)),
     cycle: planner.isUnplaced(unitName) ? cycleAhead(unitByName, unitName) : undefined,
   }
   return { ...facts, ...explanationLines(facts) }
 }
 
-function withLines(
-  unit: string,
-  verdicts: readonly MachineVerdict[],
-  textOf: ExplainOptions['textOf'],
-): readonly MachineExplanation[] {
-  if (textOf === undefined) return verdicts
-  const lineOf = createRuleLines(textOf)
-  return verdicts.map((each) => ({ ...each, line: lineOf(unit, each.verdict) }))
-}
-
 /** Adds verdicts for drained machines: they accept no unit, but keep those that fit nowhere else. */
-const withDrained = (
-  verdicts: readonly MachineVerdict[],
-  drained: readonly Machine[],
-  here: string | undefined,
-): readonly MachineVerdict[] =>
-  [
-    ...verdicts,
-    ...drained.map(({ id }): MachineVerdict => ({ machine: id, verdict: id === here ? fits : { kind: 'cordoned' } })),
-  ].sort((one, other) => compareText(one.machine, other.machine))
+function withDrained(verdicts: readonly MachineVerdict[], drained: readonly Machine[], here: string | undefined) {
+  const ofDrained = drained.map(
+    ({ id }): MachineVerdict => ({ machine: id, verdict: id === here ? fits : { kind: 'cordoned' } }),
+  )
+  return [...verdicts, ...ofDrained].sort((one, other) => compareText(one.machine, other.machine))
+}
 
 /** Suggests existing names that differ only in suffix, instance or case. */
 function unknown(planner: Planner, name: string): Situation {
@@ -88,8 +76,11 @@ type Surroundings = {
 }
 
 function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: Surroundings): Situation {
-  const general = generalSituation(planner.policy, unit, verdicts)
-  if (general !== undefined) return general
+  if (!isWanted(unit, planner.policy)) return { kind: 'not-wanted', reason: whyNotWanted(unit) }
+  if (unit.requirements.global) {
+    const fitting = verdicts.filter(({ verdict }) => verdict.kind === 'fits')
+    return { kind: 'global', machines: fitting.map(({ machine }) => machine) }
+  }
   const { machine } = unit
   if (machine === from && machine !== undefined) {
     if (drained.includes(machine)) return { kind: 'placed', machine, isConfirmed: true, isDrained: true }
@@ -101,14 +92,6 @@ function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: 
   const reason = from !== undefined && drained.includes(from) ? `${from} is drained` : planned
   if (machine === undefined) return { kind: 'waiting', from, reason: from === undefined ? undefined : reason }
   return { kind: 'about-to-move', machine, from, reason: reason ?? '' }
-}
-
-/** The situation of a unit that the engine does not schedule, because it should not run or is global. */
-function generalSituation(policy: Policy, unit: Unit, verdicts: readonly MachineVerdict[]): Situation | undefined {
-  if (!isWanted(unit, policy)) return { kind: 'not-wanted', reason: whyNotWanted(unit) }
-  if (!unit.requirements.global) return undefined
-  const fitting = verdicts.filter(({ verdict }) => verdict.kind === 'fits')
-  return { kind: 'global', machines: fitting.map(({ machine }) => machine) }
 }
 
 function whyNotWanted(unit: Unit): 'inactive' | 'target-state-missing' | 'target-state-unknown' {

@@ -102,27 +102,18 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
 
 /** The line for one `MachineOf=` peer of a waiting unit. */
 function peerLine(state: PeerState): string {
-  const { peer } = state
-  switch (state.kind) {
-    case 'missing':
-      return `MachineOf ${peer}: there is no such unit; start it, too`
-    case 'inactive':
-      return `MachineOf ${peer}: should not run, so nothing can run beside it`
-    case 'waiting':
-      return `MachineOf ${peer}: waits for a machine itself`
-    case 'placed':
-      return `MachineOf ${peer}: is on ${state.machine}`
-    case 'global':
-      return `MachineOf ${peer}: is global`
-    default:
-      return state satisfies never
-  }
+  return `MachineOf ${state.peer}: ${state.kind === 'placed' ? `is on ${state.machine}` : peerTexts[state.kind]}`
 }
 
-function cycleLine(cycle: readonly string[] | undefined): readonly string[] {
-  const [first] = cycle ?? []
-  if (cycle === undefined || first === undefined) return []
-  return [
-    `MachineOf goes round in a circle, so none can be first: ${[...cycle, first].join(' -> ')}; take one of them out`,
-  ]
+const peerTexts = {
+  missing: 'there is no such unit; start it, too',
+  inactive: 'should not run, so nothing can run beside it',
+  waiting: 'waits for a machine itself',
+  global: 'is global',
+}
+
+function cycleLine(cycle: readonly string[] = []): readonly string[] {
+  if (cycle.length === 0) return []
+  const path = [...cycle, cycle[0]].join(' -> ')
+  return [`MachineOf goes round in a circle, so none can be first: ${path}; take one of them out`]
 }

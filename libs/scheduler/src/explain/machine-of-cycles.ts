@@ -7,9 +7,7 @@ import { compareText } from '../order.ts'
  * `MachineOf=`, and the last names the first. The cycle starts at the group's smallest name and is a shortest one
  * through it. A unit that names itself is a cycle of one.
  */
-export function findMachineOfCycles(
-  units: readonly Pick<Unit, 'name' | 'requirements'>[],
-): readonly (readonly string[])[] {
+export function findMachineOfCycles(units: readonly Pick<Unit, 'name' | 'requirements'>[]): (readonly string[])[] {
   const peers = new Map(units.map(({ name, requirements }) => [name, requirements.machineOf]))
   const cycles: (readonly string[])[] = []
   const told = new Set<string>()
@@ -58,26 +56,18 @@ function followersIn(peers: Peers): ReadonlyMap<string, readonly string[]> {
 
 /** Breadth-first search along `MachineOf=` for a path from the unit back to itself. */
 function shortestWayBack(start: string, peers: Peers): readonly string[] | undefined {
-  const cameFrom = new Map<string, string>()
-  const queue = [start]
-  for (const name of queue) {
-    for (const peer of peers.get(name) ?? []) {
-      if (peer === start) return wayTo(name, start, cameFrom)
-      if (!peers.has(peer) || cameFrom.has(peer)) continue
-      cameFrom.set(peer, name)
-      queue.push(peer)
+  /** The predecessor of each unit on its shortest path from `start`. */
+  const cameFrom = new Map<string, string | undefined>([[start, undefined]])
+  for (const name of cameFrom.keys()) {
+    const next = peers.get(name) ?? []
+    if (next.includes(start)) {
+      const path = [name]
+      for (let at = cameFrom.get(name); at !== undefined; at = cameFrom.get(at)) path.push(at)
+      return path.reverse()
     }
+    for (const peer of next) if (!cameFrom.has(peer)) cameFrom.set(peer, name)
   }
   return undefined
-}
-
-function wayTo(end: string, start: string, cameFrom: ReadonlyMap<string, string>): readonly string[] {
-  const way = [end]
-  for (let name = end; name !== start; ) {
-    name = cameFrom.get(name) ?? start
-    way.unshift(name)
-  }
-  return way
 }
 
 /** The strongly connected component that contains the unit. */

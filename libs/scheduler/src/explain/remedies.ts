@@ -1,11 +1,11 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
+
 import { matchGlob } from '@cluster/unit-file'
-import type { ClusterChange } from '../change.ts'
 import type { DryRun } from '../dry-run.ts'
-import type { Machine, Unit } from '../model.ts'
+import type { ClusterChange, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Planner } from '../planner.ts'
-import type { MachineVerdict } from '../rules/placement-rules.ts'
+import type { Verdict } from '../rules/placement-rules.ts'
 
 /** A suggested action. `remedyText` renders it. */
 export type RemedyAction =
@@ -127,7 +127,7 @@ function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   const ideas = new Map<string, Idea>()
   for (const { machine: id, verdict } of planner.ableToRun(unit.name)) {
     const machine = machines.get(id)
-    const idea = machine && ideaFor(unit, verdict, machine, planner.unitByName)
+    const idea = machine && ideaFor(unit, verdict, machine, planner)
     if (idea === undefined) continue
     const text = remedyText(idea)
     if (!ideas.has(text)) ideas.set(text, idea)
@@ -137,12 +137,7 @@ function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   )
 }
 
-function ideaFor(
-  unit: Unit,
-  verdict: MachineVerdict['verdict'],
-  machine: Machine,
-  unitByName: Planner['unitByName'],
-): Idea | undefined {
+function ideaFor(unit: Unit, verdict: Verdict, machine: Machine, { unitByName }: Planner): Idea | undefined {
   const { requirements } = unit
   switch (verdict.kind) {
     case 'cordoned': {
@@ -150,13 +145,10 @@ function ideaFor(
       return { kind: 'uncordon', machine: machine.id, size: 1, change }
     }
     case 'metadata': {
-      const lacking = verdict.missing.flatMap(({ key, allowed: [value] }) =>
-        value === undefined ? [] : [[key, value]],
-      )
-      const metadata = Object.fromEntries(lacking)
+      const metadata = firstAllowed(verdict.missing.map(({ key, allowed }) => [key, allowed]))
       const relabelled = { ...machine, metadata: { ...machine.metadata, ...metadata } }
       const change = { kind: 'put-machine', machine: relabelled } as const
-      return { kind: 'relabel', machine: machine.id, metadata, size: lacking.length, change }
+      return { kind: 'relabel', machine: machine.id, metadata, size: Object.keys(metadata).length, change }
     }
     case 'peer-missing': {
       const peer = unitByName(verdict.peer)
@@ -195,12 +187,14 @@ function edit(unit: Unit, requirements: Partial<Unit['requirements']>): Pick<Ide
 
 /** A new machine that meets the unit's metadata requirements, with the ID from `MachineID=` if there is one. */
 function oneMoreMachine({ requirements }: Unit, machines: ReadonlyMap<string, Machine>): Idea {
-  const metadata = Object.fromEntries(
-    [...requirements.metadata].flatMap(([key, [value]]) => (value === undefined ? [] : [[key, value]])),
-  )
+  const metadata = firstAllowed([...requirements.metadata])
   const { machineId } = requirements
   let id = machineId ?? 'one-more-machine'
   while (machineId === undefined && machines.has(id)) id += '-'
   const change = { kind: 'put-machine', machine: { id, metadata } } as const
   return { kind: 'add-machine', machine: machineId, metadata, size: 1, change }
 }
+
+/** Metadata that meets requirements, with the first allowed value of each key. */
+const firstAllowed = (required: readonly (readonly [key: string, allowed: readonly string[]])[]): Machine['metadata'] =>
+  Object.fromEntries(required.flatMap(([key, [value]]) => (value === undefined ? [] : [[key, value]])))

@@ -1,4 +1,5 @@
 /** Finds the line of a unit file that causes a verdict. */
+
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
 import type { Verdict } from '../rules/placement-rules.ts'
 
@@ -22,10 +23,7 @@ export type TextOf = (unit: string) => string | undefined
 export function createRuleLines(textOf: TextOf): (unit: string, verdict: Verdict) => RuleLine | undefined {
   const files = new Map<string, readonly StatedLine[]>()
   const linesOf = (unit: string): readonly StatedLine[] => {
-    const known = files.get(unit)
-    if (known !== undefined) return known
-    const text = textOf(unit)
-    const lines = text === undefined ? [] : statedLines(unit, text)
+    const lines = files.get(unit) ?? statedLines(unit, textOf(unit) ?? '')
     files.set(unit, lines)
     return lines
   }
@@ -58,18 +56,14 @@ function ruleOf(unit: string, verdict: Verdict): Rule | undefined {
       return { unit, isStatedBy: ({ metadata }) => verdict.missing.some(({ key }) => metadata.has(key)) }
     case 'peer-missing':
       return { unit, isStatedBy: ({ machineOf }) => machineOf.includes(verdict.peer) }
-    case 'conflict': {
-      const isOwn = verdict.declaredBy === 'this-unit'
-      const target = isOwn ? verdict.unit : unit
-      const isStatedBy = ({ conflicts }: FleetRequirements) => conflicts.some((glob) => matchGlob(glob, target))
-      return { unit: isOwn ? unit : verdict.unit, isStatedBy }
-    }
-    case 'replace': {
-      const isOwn = verdict.direction === 'replaces'
-      const target = isOwn ? verdict.unit : unit
-      const isStatedBy = ({ replaces }: FleetRequirements) => replaces.some((glob) => matchGlob(glob, target))
-      return { unit: isOwn ? unit : verdict.unit, isStatedBy }
-    }
+    case 'conflict':
+      return verdict.declaredBy === 'this-unit'
+        ? globRule('conflicts', unit, verdict.unit)
+        : globRule('conflicts', verdict.unit, unit)
+    case 'replace':
+      return verdict.direction === 'replaces'
+        ? globRule('replaces', unit, verdict.unit)
+        : globRule('replaces', verdict.unit, unit)
     case 'fits':
     case 'cordoned':
     case 'machine-gone':
@@ -78,3 +72,8 @@ function ruleOf(unit: string, verdict: Verdict): Rule | undefined {
       return verdict satisfies never
   }
 }
+
+const globRule = (option: 'conflicts' | 'replaces', unit: string, matched: string): Rule => ({
+  unit,
+  isStatedBy: (requirements) => requirements[option].some((glob) => matchGlob(glob, matched)),
+})

@@ -1,8 +1,8 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
+
 import { assert } from '@cluster/prelude'
-import type { ClusterChange } from '../change.ts'
 import type { DryRun } from '../dry-run.ts'
-import type { ClusterState, Machine } from '../model.ts'
+import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
@@ -61,9 +61,9 @@ export function machineSets(
   for (const { id, metadata } of machines) {
     const value = Object.hasOwn(metadata, which.key) ? metadata[which.key] : undefined
     if (value === undefined || (which.value !== undefined && which.value !== value)) continue
-    const group = byValue.get(value)
-    if (group === undefined) byValue.set(value, [id])
-    else group.push(id)
+    const group = byValue.get(value) ?? []
+    byValue.set(value, group)
+    group.push(id)
   }
   const sets = [...byValue].sort(([one], [other]) => compareText(one, other)).map(([, ids]) => ids.sort(compareText))
   return { total: sets.length, sets }
@@ -127,16 +127,10 @@ function isWorse(one: DryRun, other: DryRun): boolean {
 const highestLoad = ({ loads }: DryRun): number => loads.reduce((most, { after = 0 }) => Math.max(most, after), 0)
 
 /** All combinations of `count` items, in lexicographic order. */
-function* choose(items: readonly string[], count: number): Generator<readonly string[], void, undefined> {
-  const at = Array.from({ length: count }, (_, index) => index)
-  if (count > items.length) return
-  for (;;) {
-    yield at.flatMap((index) => items[index] ?? [])
-    let last = count - 1
-    while (last >= 0 && at[last] === items.length - count + last) last--
-    if (last < 0) return
-    const next = (at[last] ?? 0) + 1
-    for (let index = last; index < count; index++) at[index] = next + index - last
+function* choose(items: readonly string[], count: number, from = 0): Generator<readonly string[], void, undefined> {
+  if (count === 0) return yield []
+  for (let at = from; at <= items.length - count; at++) {
+    for (const rest of choose(items, count - 1, at + 1)) yield [items[at] ?? '', ...rest]
   }
 }
 

@@ -4,8 +4,8 @@
  *
  * Its parts are separate modules: machines, units, global units, stored placements and dirty units.
  */
-import type { ClusterChange } from '../change.ts'
-import type { ClusterState, Machine, Unit } from '../model.ts'
+
+import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { createDirtyUnits, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'

@@ -1,15 +1,10 @@
 /** A binary min-heap of items, ordered by the name of the unit that each item belongs to. */
 import { byName, type UnitEntry } from './entries.ts'
 
-export type EntryHeap<T> = {
-  readonly push: (entry: UnitEntry, item: T) => void
-  readonly pop: () => { readonly entry: UnitEntry; readonly item: T } | undefined
-  /** A push followed by a pop. It takes O(1) if the pushed item is the smallest. */
-  readonly pushAndPop: (entry: UnitEntry, item: T) => { readonly entry: UnitEntry; readonly item: T }
-}
+export type EntryHeap<T> = ReturnType<typeof createEntryHeap<T>>
 
 /** An empty heap; each call takes O(log n). */
-export function createEntryHeap<T>(): EntryHeap<T> {
+export function createEntryHeap<T>() {
   type Node = { readonly entry: UnitEntry; readonly item: T }
   const nodes: Node[] = []
   /** Replaces the root with the node and sifts it down. */
@@ -30,7 +25,7 @@ export function createEntryHeap<T>(): EntryHeap<T> {
     nodes[at] = node
   }
   return {
-    push(entry, item) {
+    push(entry: UnitEntry, item: T): void {
       const node = { entry, item }
       let at = nodes.push(node) - 1
       while (at > 0) {
@@ -48,7 +43,8 @@ export function createEntryHeap<T>(): EntryHeap<T> {
       if (last !== undefined && nodes.length > 0) sink(last)
       return top
     },
-    pushAndPop(entry, item) {
+    /** A push followed by a pop. It takes O(1) if the pushed item is the smallest. */
+    pushAndPop(entry: UnitEntry, item: T): Node {
       const top = nodes[0]
       const node = { entry, item }
       if (top === undefined || byName(entry, top.entry) <= 0) return node

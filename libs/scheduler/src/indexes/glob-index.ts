@@ -4,19 +4,10 @@
  */
 import { matchGlob } from '@cluster/unit-file'
 
-export type GlobIndex = {
-  /** The numeric ID of a glob; `undefined` if no unit uses it. */
-  readonly idOf: (glob: string) => number | undefined
-  /** IDs of the globs that match the whole name, in ascending order. */
-  readonly matching: (name: string) => readonly number[]
-  /** Increments the glob's reference count. Returns whether the glob is new. */
-  readonly acquire: (glob: string) => boolean
-  /** Decrements the glob's reference count. Returns whether the glob was removed. */
-  readonly release: (glob: string) => boolean
-}
+export type GlobIndex = ReturnType<typeof indexGlobs>
 
 /** Builds the index. Each occurrence of a glob counts as one reference. */
-export function indexGlobs(globs: Iterable<string> = []): GlobIndex {
+export function indexGlobs(globs: Iterable<string> = []) {
   const known = new Map<string, { readonly id: number; uses: number }>()
   const byPrefix = new Map<string, Glob[]>()
   const prefixLengths = new Map<number, PrefixLength>()
@@ -76,7 +67,16 @@ export function indexGlobs(globs: Iterable<string> = []): GlobIndex {
   }
 
   for (const glob of globs) acquire(glob)
-  return { idOf: (glob) => known.get(glob)?.id, matching, acquire, release }
+  return {
+    /** The numeric ID of a glob; `undefined` if no unit uses it. */
+    idOf: (glob: string): number | undefined => known.get(glob)?.id,
+    /** IDs of the globs that match the whole name, in ascending order. */
+    matching,
+    /** Increments the glob's reference count. Returns whether the glob is new. */
+    acquire,
+    /** Decrements the glob's reference count. Returns whether the glob was removed. */
+    release,
+  }
 }
 
 type Glob = { readonly id: number; readonly text: string; readonly matches: (name: string) => boolean }

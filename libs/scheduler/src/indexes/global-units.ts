@@ -1,25 +1,11 @@
 /** Tracks which global units run on each machine: those whose metadata matches and that conflict with no unit there. */
+
 import type { DirtyUnitsWriter } from './dirty-units.ts'
 import { byName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
-export type GlobalUnits = {
-  /** Recomputes the global units of a machine. */
-  readonly fill: (machine: MachineEntry) => void
-  /** Whether a unit conflicts with any global unit. Only then can moving it change where global units run. */
-  readonly isNear: (entry: UnitEntry) => boolean
-  readonly add: (entry: UnitEntry) => void
-  readonly remove: (entry: UnitEntry) => void
-  /** Rebuilds the glob sets after the shapes of units have changed. */
-  readonly reshaped: () => void
-}
-
 /** @param entries all units in name order; only the global ones are used */
-export function createGlobalUnits(
-  entries: readonly UnitEntry[],
-  machines: MachineTable,
-  dirty: DirtyUnitsWriter,
-): GlobalUnits {
+export function createGlobalUnits(entries: readonly UnitEntry[], machines: MachineTable, dirty: DirtyUnitsWriter) {
   const globals = entries.filter(({ role }) => role === 'global')
   let conflicts: ReadonlySet<number> = new Set()
   let matches: ReadonlySet<number> = new Set()
@@ -51,18 +37,21 @@ export function createGlobalUnits(
   reshaped()
 
   return {
+    /** Recomputes the global units of a machine. */
     fill,
-    isNear: ({ shape }) =>
+    /** Whether a unit conflicts with any global unit. Only then can moving it change where global units run. */
+    isNear: ({ shape }: UnitEntry): boolean =>
       shape.matchedBy.some((glob) => conflicts.has(glob)) || shape.conflicts.some((glob) => matches.has(glob)),
-    add(entry) {
+    add(entry: UnitEntry): void {
       globals.push(entry)
       globals.sort(byName)
       refill()
     },
-    remove(entry) {
+    remove(entry: UnitEntry): void {
       globals.splice(globals.indexOf(entry), 1)
       refill()
     },
+    /** Rebuilds the glob sets after the shapes of units have changed. */
     reshaped,
   }
 }

@@ -1,16 +1,7 @@
 /** Machines in fleet's scheduling order: fewest units first, then by ID. */
 import { createOrderedBits, type OrderedBits } from './ordered-bits.ts'
 
-export type LoadIndex = {
-  /** Adds a machine with this load. */
-  readonly enter: (machine: number, load: number) => void
-  /** Removes a machine. `load` must be its current load. */
-  readonly leave: (machine: number, load: number) => void
-  /** Changes the load of a machine. */
-  readonly move: (machine: number, from: number, to: number) => void
-  /** The first machine in (load, rank) order that passes `test`, or -1. */
-  readonly find: (test: (machine: number) => boolean) => number
-}
+export type LoadIndex = ReturnType<typeof createLoadIndex>
 
 type Bucket = { readonly machines: OrderedBits; count: number }
 
@@ -18,7 +9,7 @@ type Bucket = { readonly machines: OrderedBits; count: number }
  * Creates an empty index. Each change and each step of `find` takes O(log n).
  * @param capacity machines are identified by their rank, which must be below this
  */
-export function createLoadIndex(capacity: number): LoadIndex {
+export function createLoadIndex(capacity: number) {
   const buckets: (Bucket | undefined)[] = []
   const spare: Bucket[] = []
   let loadsBelow = 1024
@@ -56,13 +47,17 @@ export function createLoadIndex(capacity: number): LoadIndex {
   }
 
   return {
+    /** Adds a machine with this load. */
     enter,
+    /** Removes a machine. `load` must be its current load. */
     leave,
-    move: (machine, from, to) => {
+    /** Changes the load of a machine. */
+    move: (machine: number, from: number, to: number): void => {
       leave(machine, from)
       enter(machine, to)
     },
-    find: (test) => {
+    /** The first machine in (load, rank) order that passes `test`, or -1. */
+    find: (test: (machine: number) => boolean): number => {
       for (let load = loads.next(0); load >= 0; load = loads.next(load + 1)) {
         const bucket = buckets[load]?.machines
         if (bucket === undefined) continue

@@ -2,37 +2,17 @@
  * The live machines, indexed by ID and by load. Each metadata requirement has its own load index of the machines that
  * meet it.
  */
+
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareText, partitionPoint } from '../order.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createLoadIndex, type LoadIndex } from './load-index.ts'
 import { Occupancy } from './occupancy.ts'
 import type { MetadataRequirement } from './shape.ts'
 
-export type MachineTable = {
-  /** In ID order. */
-  readonly inOrder: readonly MachineEntry[]
-  readonly byId: (id: string) => MachineEntry | undefined
-  /** The machines whose ID begins with these 8 characters, in ID order. */
-  readonly byShortId: (shortId: string) => readonly MachineEntry[]
-  readonly changeLoad: (machine: MachineEntry, by: number) => void
-  /** Records every later load change in the given map. `undefined` stops the recording. */
-  readonly trackLoads: (notes: LoadChanges | undefined) => void
-  readonly meets: (machine: MachineEntry, requirement: MetadataRequirement | undefined) => boolean
-  /** The least loaded machine that meets the requirement and passes the test. The smallest ID wins a tie. */
-  readonly leastLoaded: (
-    requirement: MetadataRequirement | undefined,
-    test: (machine: MachineEntry) => boolean,
-  ) => MachineEntry | undefined
-  /** Adds a machine. Takes O(log n), or O(n) if no rank is free between its neighbours. */
-  readonly join: (machine: Machine) => MachineEntry
-  readonly leave: (machine: MachineEntry) => void
-  readonly relabel: (entry: MachineEntry, machine: Machine) => void
-  /** Drops the index of a requirement that no unit has any more. */
-  readonly forget: (requirement: MetadataRequirement) => void
-}
+export type MachineTable = ReturnType<typeof createMachineTable>
 
 /** The machines whose load has changed, with their previous load; `undefined` for a machine that has joined. */
 export type LoadChanges = Map<MachineEntry, number | undefined>
@@ -44,13 +24,11 @@ type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
 const gap = 4
 
 /** @throws SchedulerError scheduler/duplicate-machine */
-export function createMachineTable(machines: readonly Machine[]): MachineTable {
+export function createMachineTable(machines: readonly Machine[]) {
   const inOrder = [...machines].sort((one, other) => compareText(one.id, other.id)).map(createMachineEntry)
   const byId = new Map<string, MachineEntry>()
   for (const entry of inOrder) byId.set(entry.machine.id, entry)
   if (byId.size < inOrder.length) throw duplicate(inOrder)
-  /** Built on first use, because few units have `MachineID=`. */
-  let byShortId: Map<string, MachineEntry[]> | undefined
 
   let byRank: (MachineEntry | undefined)[] = []
   let capacity = 0
@@ -60,13 +38,6 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
   let notes: LoadChanges | undefined
   const note = (entry: MachineEntry, before: number | undefined): void => {
     if (notes !== undefined && !notes.has(entry)) notes.set(entry, before)
-  }
-
-  const shortIds = (): Map<string, MachineEntry[]> => {
-    if (byShortId !== undefined) return byShortId
-    byShortId = new Map()
-    for (const entry of inOrder) addShortId(byShortId, entry)
-    return byShortId
   }
 
   const classOf = (requirement: MetadataRequirement) => {
@@ -101,8 +72,7 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
     classList = []
     for (const [index, entry] of inOrder.entries()) {
       entry.rank = gap * (index + 1) - 1
-      byRank[entry.rank] = entry
-      loads.enter(entry.rank, entry.load)
+      admitEverywhere(entry)
     }
   }
 
@@ -116,7 +86,6 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
     const below = inOrder[at - 1]?.rank ?? -1
     const above = inOrder[at]?.rank ?? capacity
     byId.set(entry.machine.id, entry)
-    if (byShortId !== undefined) addShortId(byShortId, entry)
     inOrder.splice(at, 0, entry)
     if (above - below < 2) giveRanks()
     else {
@@ -127,64 +96,64 @@ export function createMachineTable(machines: readonly Machine[]): MachineTable {
   giveRanks()
 
   return {
+    /** In ID order. */
     inOrder,
-    byId: (id) => byId.get(id),
-    byShortId: (shortId) => (shortId.length > 8 ? [] : (shortIds().get(shortId) ?? [])),
-    changeLoad(entry, by) {
+    byId: (id: string): MachineEntry | undefined => byId.get(id),
+    /** The machines whose ID begins with these 8 characters, in ID order. */
+    byShortId(shortId: string): readonly MachineEntry[] {
+      const from = positionOf(inOrder, shortId)
+      let to = from
+      while (inOrder[to]?.machine.id.slice(0, 8) === shortId) to++
+      return inOrder.slice(from, to)
+    },
+    changeLoad(entry: MachineEntry, by: number): void {
       const { rank, load } = entry
       if (notes !== undefined) note(entry, load)
       entry.load = load + by
       loads.move(rank, load, entry.load)
       for (const group of classList) if (group.fits[rank] === 1) group.loads.move(rank, load, entry.load)
     },
-    trackLoads: (given) => {
+    /** Records every later load change in the given map. `undefined` stops the recording. */
+    trackLoads: (given: LoadChanges | undefined): void => {
       notes = given
     },
-    meets: (machine, requirement) => requirement === undefined || classOf(requirement).fits[machine.rank] === 1,
-    leastLoaded(requirement, test) {
+    meets: (machine: MachineEntry, requirement: MetadataRequirement | undefined): boolean =>
+      requirement === undefined || classOf(requirement).fits[machine.rank] === 1,
+    /** The least loaded machine that meets the requirement and passes the test. The smallest ID wins a tie. */
+    leastLoaded(
+      requirement: MetadataRequirement | undefined,
+      test: (machine: MachineEntry) => boolean,
+    ): MachineEntry | undefined {
       const rank = (requirement === undefined ? loads : classOf(requirement).loads).find((candidate) => {
         const entry = byRank[candidate]
         return entry !== undefined && test(entry)
       })
       return rank < 0 ? undefined : byRank[rank]
     },
-    join(machine) {
+    /** Adds a machine. Takes O(log n), or O(n) if no rank is free between its neighbours. */
+    join(machine: Machine): MachineEntry {
       const entry = createMachineEntry(machine, 0)
       note(entry, undefined)
       admitNew(entry)
       return entry
     },
-    leave(entry) {
+    leave(entry: MachineEntry): void {
       note(entry, entry.load)
       entry.isGone = true
       inOrder.splice(positionOf(inOrder, entry.machine.id), 1)
       byId.delete(entry.machine.id)
-      if (byShortId !== undefined) removeShortId(byShortId, entry)
       withdraw(entry)
     },
-    relabel(entry, machine) {
+    relabel(entry: MachineEntry, machine: Machine): void {
       withdraw(entry)
       entry.machine = machine
       admitEverywhere(entry)
     },
-    forget(requirement) {
+    /** Drops the index of a requirement that no unit has any more. */
+    forget(requirement: MetadataRequirement): void {
       if (classes.delete(requirement)) classList = [...classes.values()]
     },
   }
-}
-
-function addShortId(groups: Map<string, MachineEntry[]>, entry: MachineEntry): void {
-  const short = entry.machine.id.slice(0, 8)
-  const group = groups.get(short)
-  if (group === undefined) groups.set(short, [entry])
-  else group.splice(positionOf(group, entry.machine.id), 0, entry)
-}
-
-function removeShortId(groups: Map<string, MachineEntry[]>, entry: MachineEntry): void {
-  const short = entry.machine.id.slice(0, 8)
-  const group = (groups.get(short) ?? []).filter((each) => each !== entry)
-  if (group.length === 0) groups.delete(short)
-  else groups.set(short, group)
 }
 
 const noGlobals: ReadonlySet<UnitEntry> = new Set()
@@ -199,23 +168,13 @@ const createMachineEntry = (machine: Machine, rank: number): MachineEntry => ({
   version: 0,
 })
 
-/** Binary search: the index at which the ID is, or would be inserted. */
-function positionOf(entries: readonly MachineEntry[], id: string): number {
-  let low = 0
-  let high = entries.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (compareText(entries[middle]?.machine.id ?? '', id) < 0) low = middle + 1
-    else high = middle
-  }
-  return low
-}
+/** The index at which the ID is, or would be inserted. */
+const positionOf = (entries: readonly MachineEntry[], id: string): number =>
+  partitionPoint(entries, ({ machine }) => compareText(machine.id, id) < 0)
 
 function duplicate(entries: readonly MachineEntry[]): SchedulerError {
   const twice = entries.find(({ machine: { id } }, index) => entries[index + 1]?.machine.id === id)
-  return new SchedulerError(
-    'scheduler/duplicate-machine',
-    `machine ${twice?.machine.id ?? ''} is in the cluster state twice`,
-    { hint: 'give every machine once; two machines with one ID must not both join a cluster' },
-  )
+  const message = `machine ${twice?.machine.id ?? ''} is in the cluster state twice`
+  const hint = 'give every machine once; two machines with one ID must not both join a cluster'
+  return new SchedulerError('scheduler/duplicate-machine', message, { hint })
 }

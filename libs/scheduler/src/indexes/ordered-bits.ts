@@ -3,15 +3,10 @@
  * below.
  */
 
-export type OrderedBits = {
-  readonly add: (value: number) => void
-  readonly remove: (value: number) => void
-  /** The smallest member that is `from` or above; -1 when there is none. */
-  readonly next: (from: number) => number
-}
+export type OrderedBits = ReturnType<typeof createOrderedBits>
 
 /** @param capacity members are below it; every call takes O(log32 capacity) */
-export function createOrderedBits(capacity: number): OrderedBits {
+export function createOrderedBits(capacity: number) {
   const levels: Int32Array[] = []
   for (let size = Math.max(capacity, 1); ; ) {
     size = Math.ceil(size / 32)
@@ -56,7 +51,12 @@ export function createOrderedBits(capacity: number): OrderedBits {
     return index
   }
 
-  return { add, remove, next }
+  return {
+    add,
+    remove,
+    /** The smallest member that is `from` or above; -1 when there is none. */
+    next,
+  }
 }
 
 const lowestBit = (bits: number): number => 31 - Math.clz32(bits & -bits)

@@ -3,40 +3,14 @@
  * no machine fits it. Only an event on a machine can change that, so a woken shape is checked against only the machines
  * that had one.
  */
+
+import { SetMultimap } from '@cluster/prelude'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 import type { MetadataRequirement, Shape } from './shape.ts'
 import { createSortedEntries, type SortedEntries } from './sorted-entries.ts'
 
-export type PendingQueue = {
-  readonly add: (entry: UnitEntry) => void
-  readonly remove: (entry: UnitEntry) => void
-  /** The only machines that may fit the shape; `unknown` if all must be checked. */
-  readonly candidatesOf: (shape: Shape) => 'unknown' | ReadonlySet<MachineEntry>
-  /** Records that no machine fits the shape now. */
-  readonly sleep: (shape: Shape) => void
-  /** Makes the machine a candidate for the shape. Does nothing if no unit of that shape is pending. */
-  readonly wake: (shape: Shape, machine: MachineEntry) => void
-  /** Wakes the shapes that a new or relabelled machine may fit. */
-  readonly wakeByMachine: (
-    machine: MachineEntry,
-    meets: (requirement: MetadataRequirement | undefined) => boolean,
-  ) => void
-  /** Wakes the shapes whose `MachineID=` names this machine, which has joined or left. */
-  readonly wakeByMachineId: (id: string) => void
-  /** Wakes the shapes that conflict with a unit that has left the machine. */
-  readonly wakeByDeparture: (left: Shape, machine: MachineEntry) => void
-  /**
-   * Moves a pending unit to its new shape. It keeps its candidates, because the shapes differ only in a glob that no
-   * unit declares.
-   */
-  readonly reshape: (entry: UnitEntry, before: Shape, change: () => void) => void
-  /**
-   * Visits the pending units of all awake shapes in name order. A shape that falls asleep is skipped from then on, and
-   * one that wakes is visited from the current position.
-   */
-  readonly inOrder: (visit: (entry: UnitEntry) => void) => void
-}
+export type PendingQueue = ReturnType<typeof createPendingQueue>
 
 type Queue = {
   readonly shape: Shape
@@ -46,17 +20,17 @@ type Queue = {
   isIndexed: boolean
 }
 
-export function createPendingQueue(): PendingQueue {
+export function createPendingQueue() {
   const queues = new Map<Shape, Queue>()
   /** Recycled lists of closed queues. Most queues are opened for one unit and closed at once. */
   const spare: SortedEntries[] = []
   const awake = new Set<Queue>()
   /** By glob ID: the shapes that declare it in `Conflicts=`, and the shapes whose names it matches. */
-  const carriers = new Map<number, Set<Queue>>()
-  const matched = new Map<number, Set<Queue>>()
+  const carriers = new SetMultimap<number, Queue>()
+  const matched = new SetMultimap<number, Queue>()
   /** Shapes without `MachineOf=`. */
   const alone = new Set<Queue>()
-  const byMachineId = new Map<string, Set<Queue>>()
+  const byMachineId = new SetMultimap<string, Queue>()
   let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
 
   const open = (shape: Shape): Queue => {
@@ -69,10 +43,10 @@ export function createPendingQueue(): PendingQueue {
     if (queue.isIndexed) return
     queue.isIndexed = true
     const { shape } = queue
-    for (const glob of shape.conflicts) addTo(carriers, glob, queue)
-    for (const glob of shape.matchedBy) addTo(matched, glob, queue)
+    for (const glob of shape.conflicts) carriers.add(glob, queue)
+    for (const glob of shape.matchedBy) matched.add(glob, queue)
     if (shape.machineOf.length === 0) alone.add(queue)
-    if (shape.machineId !== undefined) addTo(byMachineId, shape.machineId, queue)
+    if (shape.machineId !== undefined) byMachineId.add(shape.machineId, queue)
   }
   const close = (queue: Queue): void => {
     const { shape } = queue
@@ -80,10 +54,10 @@ export function createPendingQueue(): PendingQueue {
     if (spare.length < 100) spare.push(queue.entries)
     awake.delete(queue)
     if (!queue.isIndexed) return
-    for (const glob of shape.conflicts) removeFrom(carriers, glob, queue)
-    for (const glob of shape.matchedBy) removeFrom(matched, glob, queue)
+    for (const glob of shape.conflicts) carriers.delete(glob, queue)
+    for (const glob of shape.matchedBy) matched.delete(glob, queue)
     alone.delete(queue)
-    if (shape.machineId !== undefined) removeFrom(byMachineId, shape.machineId, queue)
+    if (shape.machineId !== undefined) byMachineId.delete(shape.machineId, queue)
   }
   const rouse = (queue: Queue): void => {
     if (awake.has(queue)) return
@@ -116,30 +90,40 @@ export function createPendingQueue(): PendingQueue {
   return {
     add,
     remove,
-    candidatesOf: (shape) => queues.get(shape)?.candidates ?? 'unknown',
-    sleep(shape) {
+    /** The only machines that may fit the shape; `unknown` if all must be checked. */
+    candidatesOf: (shape: Shape): 'unknown' | ReadonlySet<MachineEntry> => queues.get(shape)?.candidates ?? 'unknown',
+    /** Records that no machine fits the shape now. */
+    sleep(shape: Shape): void {
       const queue = queues.get(shape)
       if (queue === undefined) return
       queue.candidates = new Set()
       awake.delete(queue)
       index(queue)
     },
-    wake(shape, machine) {
+    /** Makes the machine a candidate for the shape. Does nothing if no unit of that shape is pending. */
+    wake(shape: Shape, machine: MachineEntry): void {
       const queue = queues.get(shape)
       if (queue !== undefined) wakeQueue(queue, machine)
     },
-    wakeByMachine(machine, meets) {
+    /** Wakes the shapes that a new or relabelled machine may fit. */
+    wakeByMachine(machine: MachineEntry, meets: (requirement: MetadataRequirement | undefined) => boolean): void {
       for (const queue of alone) if (meets(queue.shape.metadata)) wakeQueue(queue, machine)
     },
-    wakeByMachineId(id) {
-      for (const queue of byMachineId.get(id) ?? []) wakeQueueForAll(queue)
-      if (id.length > 8) for (const queue of byMachineId.get(id.slice(0, 8)) ?? []) wakeQueueForAll(queue)
+    /** Wakes the shapes whose `MachineID=` names this machine, which has joined or left. */
+    wakeByMachineId(id: string): void {
+      for (const queue of byMachineId.get(id)) wakeQueueForAll(queue)
+      if (id.length > 8) for (const queue of byMachineId.get(id.slice(0, 8))) wakeQueueForAll(queue)
     },
-    wakeByDeparture(left, machine) {
-      for (const glob of left.conflicts) for (const queue of matched.get(glob) ?? []) wakeQueue(queue, machine)
-      for (const glob of left.matchedBy) for (const queue of carriers.get(glob) ?? []) wakeQueue(queue, machine)
+    /** Wakes the shapes that conflict with a unit that has left the machine. */
+    wakeByDeparture(left: Shape, machine: MachineEntry): void {
+      for (const glob of left.conflicts) for (const queue of matched.get(glob)) wakeQueue(queue, machine)
+      for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
     },
-    reshape(entry, before, change) {
+    /**
+     * Moves a pending unit to its new shape. It keeps its candidates, because the shapes differ only in a glob that no
+     * unit declares.
+     */
+    reshape(entry: UnitEntry, before: Shape, change: () => void): void {
       const candidates = queues.get(before)?.candidates
       remove(entry)
       change()
@@ -152,7 +136,11 @@ export function createPendingQueue(): PendingQueue {
       }
       if (queue.candidates === 'unknown' || queue.candidates.size > 0) rouse(queue)
     },
-    inOrder(visit) {
+    /**
+     * Visits the pending units of all awake shapes in name order. A shape that falls asleep is skipped from then on, and
+     * one that wakes is visited from the current position.
+     */
+    inOrder(visit: (entry: UnitEntry) => void): void {
       const heap = createEntryHeap<Queue>()
       for (const queue of awake) {
         const first = queue.entries.after(undefined)
@@ -172,16 +160,4 @@ export function createPendingQueue(): PendingQueue {
       pass = undefined
     },
   }
-}
-
-function addTo<Key>(groups: Map<Key, Set<Queue>>, key: Key, queue: Queue): void {
-  const group = groups.get(key)
-  if (group === undefined) groups.set(key, new Set([queue]))
-  else group.add(queue)
-}
-
-function removeFrom<Key>(groups: Map<Key, Set<Queue>>, key: Key, queue: Queue): void {
-  const group = groups.get(key)
-  group?.delete(queue)
-  if (group?.size === 0) groups.delete(key)
 }

@@ -21,19 +21,15 @@ export type Shape = {
 /** An interned metadata requirement: equal requirements share one object. */
 export type MetadataRequirement = { readonly required: Unit['requirements']['metadata'] }
 
-export type ShapeTable = {
-  /** Returns the unit's shape and increments its reference count. `idOf` must know the unit's globs. */
-  readonly acquire: (unit: Unit, idOf: (glob: string) => number | undefined, matchedBy: readonly number[]) => Shape
-  /** Decrements the shape's reference count. Returns its metadata requirement if no unit uses that any more. */
-  readonly release: (shape: Shape) => MetadataRequirement | undefined
-}
+export type ShapeTable = ReturnType<typeof createShapeTable>
 
-export function createShapeTable(): ShapeTable {
+export function createShapeTable() {
   const shapes = new Map<string, { readonly shape: Shape; readonly metadataKey: string; uses: number }>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
 
   return {
-    acquire({ requirements }, idOf, matchedBy) {
+    /** Returns the unit's shape and increments its reference count. `idOf` must know the unit's globs. */
+    acquire({ requirements }: Unit, idOf: (glob: string) => number | undefined, matchedBy: readonly number[]): Shape {
       const { machineId, machineOf } = requirements
       if (isPlain(requirements) && matchedBy.length === 0) return plain
       const conflicts = idsOf(requirements.conflicts, idOf)
@@ -64,7 +60,8 @@ export function createShapeTable(): ShapeTable {
       shapes.set(key, { shape, metadataKey, uses: 1 })
       return shape
     },
-    release(shape) {
+    /** Decrements the shape's reference count. Returns its metadata requirement if no unit uses that any more. */
+    release(shape: Shape): MetadataRequirement | undefined {
       const known = shapes.get(shape.key)
       if (known === undefined) return undefined
       known.uses--

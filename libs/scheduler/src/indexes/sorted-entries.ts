@@ -1,56 +1,25 @@
 /** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
-import { compareText } from '../order.ts'
+
+import { compareText, partitionPoint } from '../order.ts'
 import { byName, type UnitEntry } from './entries.ts'
 
-export type SortedEntries = {
-  readonly size: () => number
-  readonly add: (entry: UnitEntry) => void
-  readonly delete: (entry: UnitEntry) => void
-  /** The first member after `entry`, which need not be a member itself. Without `entry`, the first member. */
-  readonly after: (entry: UnitEntry | undefined) => UnitEntry | undefined
-  /** The last member with a smaller name. */
-  readonly before: (name: string) => UnitEntry | undefined
-  /** The members whose names begin with the prefix, in order. The list must not change during the iteration. */
-  readonly withPrefix: (prefix: string) => Iterable<UnitEntry>
-  readonly [Symbol.iterator]: () => Iterator<UnitEntry>
-}
+export type SortedEntries = ReturnType<typeof createSortedEntries>
 
 const chunkMax = 512
 
 /** @param sorted the initial members, in name order */
-export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEntries {
+export function createSortedEntries(sorted: readonly UnitEntry[] = []) {
   const chunks: UnitEntry[][] = []
   for (let from = 0; from < sorted.length; from += chunkMax / 2) chunks.push(sorted.slice(from, from + chunkMax / 2))
   let size = sorted.length
 
-  /** Binary search: index of the last chunk whose first member passes the test, or 0. */
-  const chunkOf = (isAhead: (first: UnitEntry) => boolean): number => {
-    let low = 0
-    let high = chunks.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const first = chunks[middle]?.[0]
-      if (first !== undefined && isAhead(first)) low = middle + 1
-      else high = middle
-    }
-    return Math.max(0, low - 1)
-  }
-  /** Binary search: number of leading members of the chunk that pass the test. */
-  const countIn = (chunk: readonly UnitEntry[], isAhead: (entry: UnitEntry) => boolean): number => {
-    let low = 0
-    let high = chunk.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const entry = chunk[middle]
-      if (entry !== undefined && isAhead(entry)) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
+  /** The index of the last chunk whose first member passes the test, or 0. */
+  const chunkOf = (isAhead: (first: UnitEntry) => boolean): number =>
+    Math.max(0, partitionPoint(chunks, (chunk) => chunk[0] !== undefined && isAhead(chunk[0])) - 1)
 
   return {
-    size: () => size,
-    add(entry) {
+    size: (): number => size,
+    add(entry: UnitEntry): void {
       size++
       const end = chunks.at(-1)
       const latest = end?.at(-1)
@@ -67,10 +36,10 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
         chunks.push([entry])
         return
       }
-      chunk.splice(countIn(chunk, isAhead), 0, entry)
+      chunk.splice(partitionPoint(chunk, isAhead), 0, entry)
       if (chunk.length > chunkMax) chunks.splice(at + 1, 0, chunk.splice(chunkMax / 2))
     },
-    delete(entry) {
+    delete(entry: UnitEntry): void {
       const front = chunks[0]
       // Fast path: pending units are usually removed in name order.
       if (front !== undefined && front[0] === entry) {
@@ -82,32 +51,35 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
       const at = chunkOf((other) => byName(other, entry) <= 0)
       const chunk = chunks[at]
       if (chunk === undefined) return
-      const index = countIn(chunk, (other) => byName(other, entry) < 0)
+      const index = partitionPoint(chunk, (other) => byName(other, entry) < 0)
       if (chunk[index] !== entry) return
       size--
       if (index === 0) chunk.shift()
       else chunk.splice(index, 1)
       if (chunk.length === 0) chunks.splice(at, 1)
     },
-    after(entry) {
+    /** The first member after `entry`, which need not be a member itself. Without `entry`, the first member. */
+    after(entry: UnitEntry | undefined): UnitEntry | undefined {
       const first = chunks[0]?.[0]
       if (entry === undefined || first === undefined || byName(first, entry) > 0) return first
       const isAhead = (other: UnitEntry): boolean => byName(other, entry) <= 0
       const at = chunkOf(isAhead)
       const chunk = chunks[at] ?? []
-      return chunk[countIn(chunk, isAhead)] ?? chunks[at + 1]?.[0]
+      return chunk[partitionPoint(chunk, isAhead)] ?? chunks[at + 1]?.[0]
     },
-    before(name) {
+    /** The last member with a smaller name. */
+    before(name: string): UnitEntry | undefined {
       const isAhead = (other: UnitEntry): boolean => compareText(other.unit.name, name) < 0
       const chunk = chunks[chunkOf(isAhead)] ?? []
-      return chunk[countIn(chunk, isAhead) - 1]
+      return chunk[partitionPoint(chunk, isAhead) - 1]
     },
-    *withPrefix(prefix) {
+    /** The members whose names begin with the prefix, in order. The list must not change during the iteration. */
+    *withPrefix(prefix: string): Iterable<UnitEntry> {
       const isAhead = (other: UnitEntry): boolean => compareText(other.unit.name, prefix) < 0
       const first = chunkOf(isAhead)
       for (let at = first; at < chunks.length; at++) {
         const chunk = chunks[at] ?? []
-        for (let index = at === first ? countIn(chunk, isAhead) : 0; index < chunk.length; index++) {
+        for (let index = at === first ? partitionPoint(chunk, isAhead) : 0; index < chunk.length; index++) {
           const entry = chunk[index]
           if (entry === undefined) continue
           if (!entry.unit.name.startsWith(prefix)) return
@@ -115,7 +87,7 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []): SortedEn
         }
       }
     },
-    *[Symbol.iterator]() {
+    *[Symbol.iterator](): Iterator<UnitEntry> {
       for (const chunk of chunks) yield* chunk
     },
   }

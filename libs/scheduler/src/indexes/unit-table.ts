@@ -1,4 +1,5 @@
 /** All units by name, with their `MachineOf=` followers and their shared globs and shapes. */
+
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
@@ -7,29 +8,14 @@ import { createEntry, type PreparedUnits } from './prepare-units.ts'
 import type { MetadataRequirement, Shape } from './shape.ts'
 import { createSortedEntries } from './sorted-entries.ts'
 
-export type UnitTable = {
-  readonly byName: (name: string) => UnitEntry | undefined
-  /** Iterates over all units in name order. */
-  readonly [Symbol.iterator]: () => Iterator<UnitEntry>
-  /** Adds a unit. The caller must call `acquireGlobs` first. */
-  readonly add: (unit: Unit) => UnitEntry
-  /** Removes an entry from all indexes. */
-  readonly remove: (entry: UnitEntry) => void
-  /** Registers the unit's globs. Returns whether any of them is new. */
-  readonly acquireGlobs: (unit: Unit) => boolean
-  /** Releases the globs and the shape of a removed unit. */
-  readonly release: (entry: UnitEntry) => {
-    readonly hasGlobsLess: boolean
-    readonly unused?: MetadataRequirement | undefined
-  }
-}
+export type UnitTable = ReturnType<typeof createUnitTable>
 
 /** @param reshape called when an entry's shape must change; it has to call `change`, which sets the new shape */
 export function createUnitTable(
   { entries, globs, shapes }: PreparedUnits,
   policy: Policy,
   reshape: (entry: UnitEntry, before: Shape, change: () => void) => void,
-): UnitTable {
+) {
   const byName = new Map<string, UnitEntry>()
   for (const entry of entries) byName.set(entry.unit.name, entry)
   const inOrder = createSortedEntries(entries)
@@ -82,9 +68,11 @@ export function createUnitTable(
   for (const entry of entries) follow(entry)
 
   return {
-    byName: (name) => byName.get(name),
-    [Symbol.iterator]: () => inOrder[Symbol.iterator](),
-    add(unit) {
+    byName: (name: string): UnitEntry | undefined => byName.get(name),
+    /** Iterates over all units in name order. */
+    [Symbol.iterator]: (): Iterator<UnitEntry> => inOrder[Symbol.iterator](),
+    /** Adds a unit. The caller must call `acquireGlobs` first. */
+    add(unit: Unit): UnitEntry {
       const { name } = unit
       const shape = shapes.acquire(unit, globs.idOf, globs.matching(name))
       const entry = createEntry(unit, inOrder.before(name)?.rank ?? -1, shape, policy)
@@ -94,13 +82,19 @@ export function createUnitTable(
       follow(entry)
       return entry
     },
-    remove(entry) {
+    /** Removes an entry from all indexes. */
+    remove(entry: UnitEntry): void {
       byName.delete(entry.unit.name)
       inOrder.delete(entry)
       unfollow(entry)
     },
-    acquireGlobs: (unit) => changeGlobs(unit, globs.acquire),
-    release({ unit, shape }) {
+    /** Registers the unit's globs. Returns whether any of them is new. */
+    acquireGlobs: (unit: Unit): boolean => changeGlobs(unit, globs.acquire),
+    /** Releases the globs and the shape of a removed unit. */
+    release({ unit, shape }: UnitEntry): {
+      readonly hasGlobsLess: boolean
+      readonly unused?: MetadataRequirement | undefined
+    } {
       const unused = shapes.release(shape)
       return { unused, hasGlobsLess: changeGlobs(unit, globs.release) }
     },

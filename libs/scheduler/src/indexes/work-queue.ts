@@ -5,32 +5,26 @@
 import { byName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 
-export type WorkQueue = {
-  readonly add: (entry: UnitEntry) => void
-  readonly delete: (entry: UnitEntry) => void
-  readonly clear: () => void
-  /**
-   * Visits the members in name order. A unit that is added meanwhile is visited too, unless the pass is already past
-   * its name. Visiting does not remove a member.
-   */
-  readonly inOrder: (visit: (entry: UnitEntry) => void) => void
-  readonly members: ReadonlySet<UnitEntry>
-}
+export type WorkQueue = ReturnType<typeof createWorkQueue>
 
-export function createWorkQueue(): WorkQueue {
+export function createWorkQueue() {
   const members = new Set<UnitEntry>()
   /** Units that were added during the current visit. */
   const late: UnitEntry[] = []
   let isVisiting = false
   return {
     members,
-    add: (entry) => {
+    add: (entry: UnitEntry): void => {
       if (isVisiting && !members.has(entry)) late.push(entry)
       members.add(entry)
     },
-    delete: (entry) => void members.delete(entry),
-    clear: () => members.clear(),
-    inOrder(visit) {
+    delete: (entry: UnitEntry): void => void members.delete(entry),
+    clear: (): void => members.clear(),
+    /**
+     * Visits the members in name order. A unit that is added meanwhile is visited too, unless the pass is already past
+     * its name. Visiting does not remove a member.
+     */
+    inOrder(visit: (entry: UnitEntry) => void): void {
       if (members.size === 0) return
       const sorted = [...members].sort(byName)
       /** Created on demand, because most passes add no unit. */

@@ -2,6 +2,7 @@
  * An independent checker for plans and placements. It shares no index with the planner: it matches globs one by one and
  * examines each machine as a whole. Used by tests, and by callers that want to verify a plan.
  */
+
 import { applyTasks } from '../apply-tasks.ts'
 import type { ClusterState, ClusterTask, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -91,25 +92,14 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
   const spared = new Set(policy.unconfirmedLoss === 'keep-units' ? state.unconfirmedMachines : [])
   const scene = sceneOf(state, policy)
   const orphans = policy.staleTargets === 'cleared' ? (state.orphanTargets ?? []) : []
-  const ofOrphans = orphans.map(
-    ({ unit, machine }): PlanViolation => ({
-      unit,
-      rule: 'orphan-target',
-      machine,
-      message: `${machine} is kept for ${unit}, which does not exist`,
-    }),
-  )
+  const ofOrphans = orphans.map(({ unit, machine }): PlanViolation => {
+    return { unit, rule: 'orphan-target', machine, message: `${machine} is kept for ${unit}, which does not exist` }
+  })
   const ofUnits = state.units.flatMap((unit): readonly PlanViolation[] => {
     const { name, machine: id } = unit
     if (id === undefined) return []
     const broken: Report = (rule, message, other) => [
-      {
-        unit: name,
-        rule,
-        machine: id,
-        other,
-        message: `${name} is on ${id}: ${message}`,
-      },
+      { unit: name, rule, machine: id, other, message: `${name} is on ${id}: ${message}` },
     ]
     if (unit.requirements.global) {
       return policy.staleTargets === 'cleared' ? broken('global', 'global units have no target') : []
@@ -191,13 +181,7 @@ const missingPeers = ({ requirements }: Unit, present: readonly Unit[]): readonl
  * fleet always separates a unit from the one that replaces it. With the fix for docs/rules/fleet.md trap 9, they stay
  * together while no other machine fits.
  */
-function checkReplaced(
-  unit: Unit,
-  here: Place,
-  scene: MachinesById,
-  { replacement }: Policy,
-  broken: Report,
-): readonly PlanViolation[] {
+function checkReplaced(unit: Unit, here: Place, scene: MachinesById, { replacement }: Policy, broken: Report) {
   const by = here.present.filter((other) => isReplacing(other, unit))
   if (by.length === 0) return []
   const isRepaired = replacement === 'replaced-unit-if-it-fits'
@@ -222,10 +206,8 @@ function takesAll(place: Place, group: readonly Unit[]): boolean {
   if (group.length === 0) return true
   const next = group.find((unit) => fits(unit, place))
   if (next === undefined) return false
-  return takesAll(
-    place.with([...place.scheduled, next]),
-    group.filter((unit) => unit !== next),
-  )
+  const others = group.filter((unit) => unit !== next)
+  return takesAll(place.with([...place.scheduled, next]), others)
 }
 
 function fits(unit: Unit, place: Place): boolean {

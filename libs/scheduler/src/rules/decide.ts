@@ -5,11 +5,12 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
+import { compareText } from '../order.ts'
 import { converge } from './converge.ts'
 import { createDraft, type Step } from './draft.ts'
 import { verdictToStay } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
-import { clearStaleTargets } from './stale-targets.ts'
+import { globalTargetReason, orphanTargetReason } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
 export function decide(model: ClusterModel): readonly ClusterTask[] {
@@ -80,4 +81,15 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly Step[]): readon
   if (steps.every(isMove)) return steps
   const placed = new Set(steps.flatMap(({ task, entry }) => (task.kind === 'schedule' ? [entry] : [])))
   return steps.filter((step) => isMove(step) || placed.has(step.entry))
+}
+
+/** The unschedule tasks for the targets of units that have become global or no longer exist (trap 58), by name. */
+function clearStaleTargets({ stored }: ClusterModel): readonly ClusterTask[] {
+  const ofGlobals = [...stored.targetedGlobals].flatMap(({ unit, storedMachine: machine }): readonly ClusterTask[] =>
+    machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: globalTargetReason }],
+  )
+  const ofNobody = [...stored.orphans].map(
+    ([unit, machine]): ClusterTask => ({ kind: 'unschedule', unit, machine, reason: orphanTargetReason }),
+  )
+  return [...ofGlobals, ...ofNobody].sort((one, other) => compareText(one.unit, other.unit))
 }

@@ -1,4 +1,5 @@
 /** A draft is a plan under construction: the cluster model, and the steps that were applied to it so far. */
+
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { byName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
@@ -11,28 +12,9 @@ export type Step = {
   readonly cause: UnitEntry | undefined
 }
 
-export type Draft = {
-  readonly model: ClusterModel
-  readonly steps: readonly Step[]
-  /** Whether a unit was moved twice in this draft, or a task was recorded without changing the model. */
-  readonly hasDetours: () => boolean
-  /** Takes a unit off its machine. */
-  readonly unschedule: (entry: UnitEntry, reason: string) => void
-  readonly schedule: (entry: UnitEntry, machine: MachineEntry, reason: string) => void
-  /** Records a task without changing the model. */
-  readonly note: (entry: UnitEntry, task: ClusterTask) => void
-  /** Visits, in name order, every unit whose placement may have to change. */
-  readonly forEachToReview: (visit: (entry: UnitEntry) => void) => void
-  /** Marks the end of the review phase. */
-  readonly endFirstPhase: () => void
-  /**
-   * Merges the deferred unschedule tasks into the review phase's steps. A unit that an earlier plan left on a lost
-   * machine is pending, and is unscheduled only when it gets a new machine.
-   */
-  readonly withLateLeaves: (steps: readonly Step[]) => readonly Step[]
-}
+export type Draft = ReturnType<typeof createDraft>
 
-export function createDraft(model: ClusterModel): Draft {
+export function createDraft(model: ClusterModel) {
   const steps: Step[] = []
   const left = new Set<UnitEntry>()
   const lateLeaves: UnitEntry[] = []
@@ -45,8 +27,10 @@ export function createDraft(model: ClusterModel): Draft {
   return {
     model,
     steps,
-    hasDetours: () => hasDetours,
-    unschedule: (entry, reason) => {
+    /** Whether a unit was moved twice in this draft, or a task was recorded without changing the model. */
+    hasDetours: (): boolean => hasDetours,
+    /** Takes a unit off its machine. */
+    unschedule: (entry: UnitEntry, reason: string): void => {
       const machine = entry.machine
       if (machine === undefined) return
       push({ kind: 'unschedule', unit: entry.unit.name, machine, reason }, entry)
@@ -54,26 +38,33 @@ export function createDraft(model: ClusterModel): Draft {
       if (machine !== entry.storedMachine) hasDetours = true
       model.move(entry, undefined)
     },
-    schedule: (entry, to, reason) => {
+    schedule: (entry: UnitEntry, to: MachineEntry, reason: string): void => {
       const { machine } = to
       if (entry.machine === undefined && entry.storedMachine !== undefined && !left.has(entry)) lateLeaves.push(entry)
       push({ kind: 'schedule', unit: entry.unit.name, machine: machine.id, reason }, entry)
       model.move(entry, machine.id)
     },
-    note: (entry, task) => {
+    /** Records a task without changing the model. */
+    note: (entry: UnitEntry, task: ClusterTask): void => {
       hasDetours = true
       push(task, entry)
     },
-    forEachToReview: (visit) => {
+    /** Visits, in name order, every unit whose placement may have to change. */
+    forEachToReview: (visit: (entry: UnitEntry) => void): void => {
       model.dirty.review.inOrder((entry) => {
         cause = entry
         visit(entry)
       })
     },
-    endFirstPhase: () => {
+    /** Marks the end of the review phase. */
+    endFirstPhase: (): void => {
       isFirstPhase = false
     },
-    withLateLeaves: (kept) => {
+    /**
+     * Merges the deferred unschedule tasks into the review phase's steps. A unit that an earlier plan left on a lost
+     * machine is pending, and is unscheduled only when it gets a new machine.
+     */
+    withLateLeaves: (kept: readonly Step[]): readonly Step[] => {
       if (lateLeaves.length === 0) return kept
       const early = kept.filter((step) => step.cause !== undefined)
       const merged: Step[] = []

@@ -2,6 +2,7 @@
  * The placement rules, each written once. As in kube-scheduler, a filter rules a machine out and a score ranks the machines
  * that remain. Rules and their order: docs/rules/fleet.md §5.3.
  */
+
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import {
   byName,
@@ -130,12 +131,7 @@ export function verdictToStay(model: ClusterModel, entry: UnitEntry, machine: Ma
 export const unmetRequirement: Rule<Verdict | undefined> = (model, entry, machine) =>
   firstFailure(requirementFilters, model, entry, machine)
 
-function firstFailure(
-  some: readonly Filter[],
-  model: ClusterModel,
-  entry: UnitEntry,
-  machine: MachineEntry,
-): Verdict | undefined {
+function firstFailure(some: readonly Filter[], model: ClusterModel, entry: UnitEntry, machine: MachineEntry) {
   for (const filter of some) if (!filter.passes(model, entry, machine)) return filter.explain(model, entry, machine)
   return undefined
 }
@@ -161,11 +157,7 @@ export const conflictWith = (entry: UnitEntry, other: UnitEntry): Verdict => ({
  * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` (trap 10) only a scheduled
  * unit with a smaller name does, so that engine and agent agree on which of the two leaves.
  */
-export function stayingConflict(
-  { policy }: ClusterModel,
-  entry: UnitEntry,
-  { units }: MachineEntry,
-): UnitEntry | undefined {
+export function stayingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
   if (policy.conflicts === 'each-its-own') return units.firstConflict(entry)
   if (!units.hasConflict(entry)) return undefined
   return firstByName(

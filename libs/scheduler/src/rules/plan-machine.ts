@@ -52,12 +52,9 @@ function planUnit(
   if (target === undefined || state === 'inactive') {
     return current === undefined ? [] : [{ kind: 'unload', unit, reason: reasons.notHere }]
   }
-  const load: readonly UnitTask[] = [
-    { kind: 'load', unit, reason: reasons.notLoaded },
-    ...(state === 'launched' && target.hasEnded !== true
-      ? [{ kind: 'start', unit, reason: reasons.notLaunched } as const]
-      : []),
-  ]
+  const mustStart = state === 'launched' && target.hasEnded !== true
+  const start: readonly UnitTask[] = mustStart ? [{ kind: 'start', unit, reason: reasons.notLaunched }] : []
+  const load: readonly UnitTask[] = [{ kind: 'load', unit, reason: reasons.notLoaded }, ...start]
   if (current === undefined) return load
   if (current.hash !== target.hash) {
     if (policy.changedText === 'unloaded-first') return [{ kind: 'unload', unit, reason: reasons.hashDiffers }, ...load]
@@ -66,20 +63,10 @@ function planUnit(
     return [{ kind: 'load', unit, reason: reasons.hashDiffers }, ...next.filter(({ kind }) => kind !== 'load')]
   }
   if (current.state === 'inactive') return load
-  switch (state) {
-    case 'launched': {
-      if (current.state !== 'launched') {
-        return target.hasEnded === true ? [] : [{ kind: 'start', unit, reason: reasons.notLaunched }]
-      }
-      const runsOldText = current.launchedHash !== undefined && current.launchedHash !== target.hash
-      return runsOldText ? [{ kind: 'restart', unit, reason: reasons.runsOldText }] : []
-    }
-    case 'loaded':
-      return current.state === 'loaded' ? [] : [{ kind: 'stop', unit, reason: reasons.launched }]
-    case 'unclear':
-      // For an unknown target state, fleet only logs an error (trap 7).
-      return []
-    default:
-      return state satisfies never
-  }
+  // For an unknown target state, fleet only logs an error (trap 7).
+  if (state === 'unclear') return []
+  if (state === 'loaded') return current.state === 'loaded' ? [] : [{ kind: 'stop', unit, reason: reasons.launched }]
+  if (current.state === 'loaded') return start
+  const runsOldText = current.launchedHash !== undefined && current.launchedHash !== target.hash
+  return runsOldText ? [{ kind: 'restart', unit, reason: reasons.runsOldText }] : []
 }

@@ -1,4 +1,5 @@
 /** One round as fleet's engine goes through it, in name order. Rules: docs/rules/fleet.md §5.4. */
+
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import type { Draft, Step } from './draft.ts'

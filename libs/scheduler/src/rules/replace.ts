@@ -2,6 +2,7 @@
  * `Replaces=` with the fix for docs/rules/fleet.md trap 9: the replaced unit moves, with its `MachineOf=` followers, to
  * a machine that fits all of them. If there is none, they stay.
  */
+
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
 import type { Draft } from './draft.ts'
@@ -41,16 +42,12 @@ function replacedBy(entry: UnitEntry, { units }: MachineEntry): UnitEntry | unde
 function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineEntry): boolean {
   const { model } = draft
   const group = withFollowers(entry, from)
-  const to = destinationOf(model, group, from)
+  const to = model.dirty.untracked(() => destinationOf(model, group, from))
   if (to === undefined) return false
+  const { name } = entry.unit
+  const verdict = { kind: 'replace', unit: by.unit.name, direction: 'replaced-by' } as const
   const reason = (member: UnitEntry): string =>
-    member === entry
-      ? unableReason(entry.unit.name, from.machine.id, {
-          kind: 'replace',
-          unit: by.unit.name,
-          direction: 'replaced-by',
-        })
-      : followReason(entry.unit.name)
+    member === entry ? unableReason(name, from.machine.id, verdict) : followReason(name)
   for (const member of group) draft.unschedule(member, reason(member))
   for (const member of group) draft.schedule(member, to, reason(member))
   return true
@@ -67,24 +64,12 @@ function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly Unit
 
 /** The least loaded other machine that fits the whole group, provided that no unit left behind loses a peer. */
 function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: MachineEntry): MachineEntry | undefined {
-  return model.dirty.untracked(() => tryDestinations(model, group, from))
-}
-
-function tryDestinations(
-  model: ClusterModel,
-  group: readonly UnitEntry[],
-  from: MachineEntry,
-): MachineEntry | undefined {
   for (const member of group) model.move(member, undefined)
   // Without the group, another global unit may fit on `from` and displace a global unit that a remaining unit needs as
   // its peer.
   const remainComplete = ![...from.units.members].some((entry) => missingPeer(model, entry, from) !== undefined)
-  const to = remainComplete
-    ? model.machines.leastLoaded(
-        group[0]?.shape.metadata,
-        (machine) => machine !== from && takesAll(model, group, machine),
-      )
-    : undefined
+  const fits = (machine: MachineEntry): boolean => machine !== from && takesAll(model, group, machine)
+  const to = remainComplete ? model.machines.leastLoaded(group[0]?.shape.metadata, fits) : undefined
   for (const member of group) model.move(member, from.machine.id)
   return to
 }

@@ -1,11 +1,8 @@
 /** Interprets a unit's target state, including a missing or invalid one, under a policy. */
-import type { TargetState } from '../model.ts'
+import type { TargetState, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 
-type WithTargetState = {
-  readonly targetState?: TargetState | undefined
-  readonly unknownTargetState?: string | undefined
-}
+type WithTargetState = Pick<Unit, 'targetState' | 'unknownTargetState'>
 
 /** The target state as stored in the registry; `''` if the key is missing. */
 export const targetStateWord = ({ targetState, unknownTargetState }: WithTargetState): string =>

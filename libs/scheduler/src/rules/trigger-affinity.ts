@@ -2,25 +2,18 @@
  * Gives sockets, timers, paths and automounts an implicit `MachineOf=` for the unit that they start. systemd can only
  * start a unit on the same machine, and users rarely write the option. Pure.
  */
+
+import { SetMultimap } from '@cluster/prelude'
 import { triggeredBy, type UnitOption } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
 /** A unit with its parsed options. */
 type WrittenUnit = Pick<Unit, 'requirements' | 'targetState'> & { readonly options: readonly UnitOption[] }
 
-export type TriggerAffinity = {
-  /** Adds or updates a unit; `undefined` removes it. */
-  readonly take: (name: string, unit: WrittenUnit | undefined) => void
-  /** The trigger units that are among these units or start one of them. */
-  readonly triggersAffectedBy: (names: ReadonlySet<string>) => ReadonlySet<string>
-  /** The unit's requirements, including the implicit `MachineOf=`. */
-  readonly effectiveRequirements: (name: string) => Unit['requirements'] | undefined
-}
-
-export function createTriggerAffinity(): TriggerAffinity {
+export function createTriggerAffinity() {
   /** The units with their explicit requirements only. */
   const units = new Map<string, Pick<Unit, 'requirements' | 'targetState'> & { readonly starts?: string | undefined }>()
-  const triggersOf = new Map<string, Set<string>>()
+  const triggersOf = new SetMultimap<string, string>()
 
   /** Whether a unit follows another one by explicit or implicit `MachineOf=`, directly or transitively. */
   const follows = (name: string, other: string, seen = new Set<string>()): boolean => {
@@ -33,26 +26,26 @@ export function createTriggerAffinity(): TriggerAffinity {
   }
 
   return {
-    take(name, unit) {
+    /** Adds or updates a unit; `undefined` removes it. */
+    take(name: string, unit: WrittenUnit | undefined): void {
       const before = units.get(name)?.starts
       const starts = unit && triggeredBy(name, unit.options)
-      if (before !== undefined && before !== starts) {
-        triggersOf.get(before)?.delete(name)
-        if (triggersOf.get(before)?.size === 0) triggersOf.delete(before)
-      }
-      if (starts !== undefined) triggersOf.set(starts, (triggersOf.get(starts) ?? new Set()).add(name))
+      if (before !== undefined && before !== starts) triggersOf.delete(before, name)
+      if (starts !== undefined) triggersOf.add(starts, name)
       if (unit === undefined) units.delete(name)
       else units.set(name, { requirements: unit.requirements, targetState: unit.targetState, starts })
     },
-    triggersAffectedBy(names) {
+    /** The trigger units that are among these units or start one of them. */
+    triggersAffectedBy(names: ReadonlySet<string>): ReadonlySet<string> {
       const found = new Set<string>()
       for (const name of names) {
         if (units.get(name)?.starts !== undefined) found.add(name)
-        for (const trigger of triggersOf.get(name) ?? []) found.add(trigger)
+        for (const trigger of triggersOf.get(name)) found.add(trigger)
       }
       return found
     },
-    effectiveRequirements(name) {
+    /** The unit's requirements, including the implicit `MachineOf=`. */
+    effectiveRequirements(name: string): Unit['requirements'] | undefined {
       const unit = units.get(name)
       const started = units.get(unit?.starts ?? '')
       if (unit?.starts === undefined || started === undefined) return unit?.requirements
