@@ -2,16 +2,14 @@
 
 import { randomBytes } from 'node:crypto'
 import { choiceFlag, type FlagValues, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
-import { type KeyType, PkiError, type Subject } from '@cluster/pki'
-
-const keyTypes = ['ecdsa-p256', 'ecdsa-p384', 'ed25519', 'rsa-2048', 'rsa-3072', 'rsa-4096'] as const
+import { type KeyType, keyTypes, PkiError, type Subject } from '@cluster/pki'
 
 export const keyFlags = {
   keyType: choiceFlag({
     choices: keyTypes,
     default: 'ecdsa-p256',
     placeholder: 'VALUE',
-    help: 'Kind of key: ecdsa-p256, ecdsa-p384, ed25519, rsa-2048, rsa-3072, rsa-4096',
+    help: `Kind of key: ${keyTypes.join(', ')}`,
   }),
   keyBits: integerFlag({ help: 'The same as --key-type rsa-N' }),
 }

@@ -1,4 +1,5 @@
 /** Resolves a command-line argument to a certificate: a host in the depot, a file, or the URL of a server. */
+
 import { readFile } from 'node:fs/promises'
 import { fetchServerCertificates } from '@cluster/http'
 import { type Certificate, PkiError, readCertificate, readCertificates } from '@cluster/pki'
@@ -9,10 +10,7 @@ import type { Context } from './context.ts'
 export const isServer = (name: string): boolean => /^https:\/\//i.test(name)
 
 /** The certificate that the argument names, followed by the rest of its chain. */
-export async function resolveCertificateChain(
-  { depot }: Context,
-  name: string,
-): Promise<readonly [Certificate, ...Certificate[]]> {
+export async function resolveCertificateChain({ depot }: Context, name: string): Promise<Chain> {
   if (isServer(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
   if (name === 'ca') return [await depot.readAuthorityCertificate()]
   try {
@@ -26,10 +24,9 @@ export async function resolveCertificateChain(
   return atLeastOne(readCertificates(data), name)
 }
 
-function atLeastOne(
-  [first, ...others]: readonly Certificate[],
-  name: string,
-): readonly [Certificate, ...Certificate[]] {
+type Chain = readonly [Certificate, ...Certificate[]]
+
+function atLeastOne([first, ...others]: readonly Certificate[], name: string): Chain {
   if (first === undefined) throw new PkiError('pki/malformed', `there is no certificate in ${name}`)
   return [first, ...others]
 }

@@ -2,11 +2,12 @@
  * Wires fleetd together from its configuration. Adapters are opened, passed to the fleet service, and closed in reverse
  * order.
  */
+
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { createNotifier, createProcessMetrics, type DaemonContext, type Metrics } from '@cluster/daemon'
+import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
 import { findPublicIp, isRestarting } from '@cluster/daemon/system'
-import { createFleet, type Fleet, type FleetMachine, type StoreMembers } from '@cluster/fleet'
+import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { followTlsFiles, machineCrlFile } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
@@ -14,10 +15,11 @@ import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
-import type { JournalEntry, UnitManager } from '@cluster/unit-manager'
+import type { UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
-import { chooseListeners, serveApi, type Wiring } from './listeners.ts'
+import type { EmbeddedStoreOptions } from './embedded-store.ts'
+import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessUnits } from './process-units.ts'
@@ -57,10 +59,10 @@ export async function composeFleetd(
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
-  const opening = openKv(config, id, wiring, process, metrics)
+  const { programFolder } = process
+  const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics })
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
-  const { programFolder } = process
 
   const fleet = await createFleet({
     kv,
@@ -82,7 +84,10 @@ export async function composeFleetd(
     records: createRecordFile(recordPath(config)),
     store: store.members,
     certificates: trust?.certificates(kv),
-    readLog: (query) => readLog(config, query),
+    readLog: (query) =>
+      config.unitManager === 'process'
+        ? readProcessJournal({ ...query, directory: config.processDir })
+        : readJournal(query),
     audit,
     metricsText: metrics.text,
     clock,
@@ -91,22 +96,12 @@ export async function composeFleetd(
     meter: metrics.meter,
   })
   // The CA in trust_dir issues no certificates to people, so they authenticate with a token or a password.
-  await serveApi(
-    fleet.api,
-    listeners,
-    { ...config, clientAuth: given.apiCafile === '' ? 'optional' : 'required' },
-    wiring,
-  )
+  const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
+  await serveApi(fleet.api, listeners, { ...config, clientAuth }, wiring)
+  const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }
   const overlay =
-    config.overlay === 'none'
-      ? undefined
-      : import('./overlay.ts').then(({ runOverlay }) =>
-          runOverlay(
-            config,
-            { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter },
-            signal,
-          ),
-        )
+    config.overlay !== 'none' &&
+    import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, overlayOptions, signal))
   const trusted = trust?.run(kv, signal)
   if (config.unitManager !== 'process') {
     stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
@@ -151,37 +146,21 @@ type OpenedKv = {
   readonly members?: StoreMembers | undefined
 }
 
-async function* readLog(
-  { unitManager, processDir }: FleetdConfig,
-  query: { readonly unit: string; readonly lines: number; readonly sinceMs?: number },
-): AsyncGenerator<JournalEntry> {
-  if (unitManager !== 'process') return yield* readJournal(query)
-  yield* readProcessJournal({ ...query, directory: processDir })
-}
-
 /** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */
-async function openKv(
-  config: FleetdConfig,
-  machine: string,
-  wiring: Wiring,
-  { programFolder }: ProcessInput,
-  metrics: Metrics,
-): Promise<OpenedKv> {
-  const { onClose, log } = wiring
+async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Promise<OpenedKv> {
+  const { onClose, log } = options
   if (config.storeDir !== '') {
     // Imported lazily, because most machines do not embed the store.
     const { openEmbeddedStore } = await import('./embedded-store.ts')
-    return { ...(await openEmbeddedStore(config, { ...wiring, machine, programFolder, metrics })), addresses: () => [] }
+    return { ...(await openEmbeddedStore(config, options)), addresses: () => [] }
   }
+  const apiCrlFile = config.trustDir !== '' && config.etcdCafile === config.apiCafile ? config.apiCrlfile : ''
   const tls = await followTlsFiles({
-    keyFile: unlessEmpty(config.etcdKeyfile),
-    certFile: unlessEmpty(config.etcdCertfile),
-    caFile: unlessEmpty(config.etcdCafile),
+    keyFile: config.etcdKeyfile || undefined,
+    certFile: config.etcdCertfile || undefined,
+    caFile: config.etcdCafile || undefined,
     // A CRL is needed here, so that a revoked store member cannot keep telling this machine which units to run.
-    crlFile:
-      unlessEmpty(config.etcdCrlfile) ??
-      machineCrlFile(config.etcdCafile) ??
-      (config.trustDir !== '' && config.etcdCafile === config.apiCafile ? unlessEmpty(config.apiCrlfile) : undefined),
+    crlFile: config.etcdCrlfile || machineCrlFile(config.etcdCafile) || apiCrlFile || undefined,
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
@@ -191,7 +170,7 @@ async function openKv(
     endpoints: config.etcdServers,
     members: known && { before: await known.read(), keep: known.write },
     memory: { path: apiPath, ...createRecordFile(apiPath) },
-    username: unlessEmpty(config.etcdUsername),
+    username: config.etcdUsername || undefined,
     password: config.etcdPassword.reveal(),
     tls,
     requestTimeoutMs: config.etcdRequestTimeout * 1000,
@@ -205,19 +184,10 @@ async function openKv(
 }
 
 /** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */
-export async function describeMachine({
-  publicIp,
-  hostName,
-  metadata,
-}: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'>): Promise<Omit<FleetMachine, 'id' | 'bootId'>> {
-  return {
-    hostName: hostName === '' ? hostname() : hostName,
-    publicIp: publicIp === '' ? await findPublicIp() : publicIp,
-    metadata: Object.fromEntries(metadata),
-  }
+export async function describeMachine(config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'>) {
+  const publicIp = config.publicIp || (await findPublicIp())
+  return { hostName: config.hostName || hostname(), publicIp, metadata: Object.fromEntries(config.metadata) }
 }
 
 const userBus = (environment: ProcessInput['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`
-
-const unlessEmpty = (text: string): string | undefined => (text === '' ? undefined : text)

@@ -39,38 +39,27 @@ const options = {
     default: ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'],
     validate: (servers) => (servers.length === 0 ? 'expected at least one endpoint' : undefined),
   }),
-  etcdUsername: stringFlag({ help: 'user of the store', default: '' }),
+  etcdUsername: stringFlag({ help: 'user of the store' }),
   etcdPassword: secretFlag({ help: 'password of that user' }),
-  etcdKeyfile: pathFlag({ help: 'key of the client certificate', default: '' }),
-  etcdCertfile: pathFlag({ help: 'client certificate', default: '' }),
-  etcdCafile: pathFlag({
-    help: 'certificate of the authority that signed the certificate of the store',
-    default: '',
-  }),
-  etcdCrlfile: pathFlag({ help: 'revocation list of that authority', default: '' }),
+  etcdKeyfile: pathFlag({ help: 'key of the client certificate' }),
+  etcdCertfile: pathFlag({ help: 'client certificate' }),
+  etcdCafile: pathFlag({ help: 'certificate of the authority that signed the certificate of the store' }),
+  etcdCrlfile: pathFlag({ help: 'revocation list of that authority' }),
   storeDir: pathFlag({
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
-    default: '',
   }),
   storeListen: stringFlag({
     help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd v2 API; default: off',
-    default: '',
   }),
   peers: quotedListFlag({
     help: 'fleetd that keep the store together, as HOST:PORT or https://HOST:PORT; the same list on each of them',
-    default: [],
   }),
-  peerAddress: stringFlag({
-    help: 'which of peers this fleetd is; default: the one with an address of this machine',
-    default: '',
-  }),
+  peerAddress: stringFlag({ help: 'which of peers this fleetd is; default: the one with an address of this machine' }),
   storeJoins: booleanFlag({
     help: 'the other peers have a store already: with an empty store_dir, wait for them and never start a new one',
-    default: false,
   }),
   storeForceNewCluster: booleanFlag({
     help: 'go on alone with the data in store_dir, when most peers are lost for good or it is a backup; for one start only',
-    default: false,
   }),
   etcdKeyPrefix: stringFlag({ help: 'prefix of the keys of the cluster in the store', default: `${defaultPrefix}/` }),
   etcdRequestTimeout: numberFlag({
@@ -85,29 +74,19 @@ const options = {
     min: 0.2,
     max: 3600,
   }),
-  publicIp: stringFlag({
-    help: 'address that other machines see; default: the address of the default route',
-    default: '',
-  }),
+  publicIp: stringFlag({ help: 'address that other machines see; default: the address of the default route' }),
   machineId: stringFlag({
     help: 'ID of this machine, 32 hex digits; default: the one in state_dir, otherwise /etc/machine-id',
-    default: '',
     validate: (id) => (/^([0-9a-f]{32})?$/.test(id) ? undefined : 'expected 32 lower-case hex digits'),
   }),
   hostName: stringFlag({
     help: 'name of this machine; default: its host name',
-    default: '',
     validate: (name) => (/^[\w.-]*$/.test(name) ? undefined : 'expected letters, digits, dots and dashes'),
   }),
   stateDir: pathFlag({
     help: 'directory with an ID of this machine, used instead of /etc/machine-id; default: none, or /var/lib/fleet if there is no /etc/machine-id',
-    default: '',
   }),
-  metadata: mapFlag({
-    help: 'properties that units can require, such as disk=ssd',
-    default: new Map(),
-    warnings: metadataWarnings,
-  }),
+  metadata: mapFlag({ help: 'properties that units can require, such as disk=ssd', warnings: metadataWarnings }),
   agentTtl: durationFlag({
     help: 'time without a heartbeat after which this machine counts as lost',
     default: 5000,
@@ -116,14 +95,14 @@ const options = {
     validate: (ms) => (ms % 1000 === 0 ? undefined : 'expected whole seconds'),
   }),
   tokenLimit: integerFlag({ help: 'entries per page of the API', default: 100, min: 1, max: 65_535 }),
-  disableEngine: booleanFlag({ help: 'this machine never places units', default: false }),
+  disableEngine: booleanFlag({ help: 'this machine never places units' }),
   agentView: choiceFlag({
     help: 'what this machine follows: cluster, or slice (only its own units; it never places units; for large clusters)',
     choices: ['cluster', 'slice'],
     default: 'cluster',
   }),
-  disableWatches: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
-  enableGrpc: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
+  disableWatches: booleanFlag({ help: 'no effect; kept so that old files work' }),
+  enableGrpc: booleanFlag({ help: 'no effect; kept so that old files work' }),
   unitManager: choiceFlag({
     help: 'what runs units: systemd, or process (plain processes, without systemd)',
     default: 'systemd',
@@ -134,32 +113,25 @@ const options = {
     default: defaultProcessDirectory,
     validate: (path) => (path.startsWith('/') ? undefined : 'expected an absolute path'),
   }),
-  processEnvironment: mapFlag({
-    help: 'environment variables for all units with unit_manager = process',
-    default: new Map(),
-  }),
+  processEnvironment: mapFlag({ help: 'environment variables for all units with unit_manager = process' }),
   unitsDirectory: pathFlag({ help: 'directory for unit files', default: `${defaultUnitsDirectory}/` }),
-  systemdUser: booleanFlag({ help: "use the user's systemd instead of the system's", default: false }),
-  verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work', default: false }),
-  authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work', default: '' }),
+  systemdUser: booleanFlag({ help: "use the user's systemd instead of the system's" }),
+  verifyUnits: booleanFlag({ help: 'no effect; kept so that old files work' }),
+  authorizedKeysFile: pathFlag({ help: 'no effect; kept so that old files work' }),
   listen: quotedListFlag({
     help: 'where the API listens: unix:///PATH, 127.0.0.1:PORT or https://ADDRESS:PORT; default: sockets from systemd, else /run/fleet.sock',
-    default: [],
   }),
-  apiCertfile: pathFlag({ help: 'certificate for https:// in listen and store_listen', default: '' }),
-  apiKeyfile: pathFlag({ help: 'key of that certificate', default: '' }),
+  apiCertfile: pathFlag({ help: 'certificate for https:// in listen and store_listen' }),
+  apiKeyfile: pathFlag({ help: 'key of that certificate' }),
   apiCafile: pathFlag({
     help: 'accept only clients with a certificate from this authority on https://; without it, listen takes tokens',
-    default: '',
   }),
-  apiCrlfile: pathFlag({ help: 'revocation list of that authority', default: '' }),
+  apiCrlfile: pathFlag({ help: 'revocation list of that authority' }),
   trustDir: pathFlag({
     help: 'certificates of this machine, as "fleetctl cluster init" or "join" has made them; fleetd renews them',
-    default: '',
   }),
   joinListen: stringFlag({
     help: 'https://ADDRESS:PORT where other machines join with a token; for the machine with the authority of the cluster',
-    default: '',
   }),
   certificateLife: durationFlag({
     help: 'how long the certificates of machines are good; used by the machine with the authority',
@@ -169,15 +141,12 @@ const options = {
   }),
   auditLog: pathFlag({
     help: 'write changes through the API, and refused requests, to this file: one JSON object a line, at most 100 MiB with its older parts',
-    default: '',
   }),
   hostWhitelist: quotedListFlag({
     help: 'host names that clients may use for listen and store_listen, besides IP addresses and localhost; *: any',
-    default: [],
   }),
   insecureAllowNetwork: booleanFlag({
     help: 'allow listen and store_listen on addresses that other machines can reach, without certificates of clients',
-    default: false,
   }),
   brake: booleanFlag({
     help: 'when several machines vanish at once, move at most brake_share of all units',
@@ -207,10 +176,9 @@ const options = {
   }),
   overlayIface: stringFlag({
     help: 'name or address of the interface to other machines; default: the interface of the default route',
-    default: '',
   }),
   overlayIpMasq: booleanFlag({ help: 'masquerade packets that leave the overlay', default: true }),
-  drainOnStop: booleanFlag({ help: 'stop all units when fleetd stops', default: false }),
+  drainOnStop: booleanFlag({ help: 'stop all units when fleetd stops' }),
   logFormat: choiceFlag({ help: 'form of the log', default: 'text', choices: logFormats }),
 }
 
@@ -231,40 +199,32 @@ export const declaration: ConfigDeclaration<typeof options> = {
  *
  * @throws DaemonError `daemon/bad-config`
  */
-export function checkConfig({
-  values: { storeDir, storeListen, storeForceNewCluster, peers, trustDir, joinListen },
-  sources,
-}: Pick<Configuration<typeof options>, 'values' | 'sources'>): void {
+export function checkConfig({ values, sources }: Pick<Configuration<typeof options>, 'values' | 'sources'>): void {
+  const { storeDir, storeListen, storeForceNewCluster, peers, trustDir, joinListen } = values
+  const at = (option: keyof FleetdConfig): string => describeSource(sources[option])
   if (joinListen !== '' && (trustDir === '' || storeListen === '')) {
-    const missing = trustDir === '' ? 'trust_dir' : 'store_listen'
-    throw new DaemonError('daemon/bad-config', `${describeSource(sources.joinListen)}: join_listen needs ${missing}`, {
-      hint: 'let "fleetctl cluster init" write the configuration, or remove join_listen',
-    })
+    const hint = 'let "fleetctl cluster init" write the configuration, or remove join_listen'
+    throw badConfig(`${at('joinListen')}: join_listen needs ${trustDir === '' ? 'trust_dir' : 'store_listen'}`, hint)
   }
   if (storeForceNewCluster && sources.storeForceNewCluster.kind === 'file') {
-    const place = describeSource(sources.storeForceNewCluster)
-    throw new DaemonError('daemon/bad-config', `${place}: store_force_new_cluster would drop all peers at each start`, {
-      hint: 'remove the line, and set FLEET_STORE_FORCE_NEW_CLUSTER=true for one start',
-    })
+    const hint = 'remove the line, and set FLEET_STORE_FORCE_NEW_CLUSTER=true for one start'
+    throw badConfig(`${at('storeForceNewCluster')}: store_force_new_cluster would drop all peers at each start`, hint)
   }
   if (storeDir === '' && peers.length > 0) {
-    throw new DaemonError('daemon/bad-config', `${describeSource(sources.peers)}: peers needs store_dir`, {
-      hint: 'set store_dir, for example to /var/lib/fleet/store',
-    })
+    throw badConfig(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
   }
   if (storeDir !== '' && sources.etcdServers.kind !== 'default') {
-    throw new DaemonError(
-      'daemon/bad-config',
-      `store_dir (${describeSource(sources.storeDir)}) and etcd_servers (${describeSource(sources.etcdServers)}) cannot be used together`,
-      { hint: 'use either store_dir (the store runs inside fleetd) or etcd_servers (it runs elsewhere)' },
-    )
+    const hint = 'use either store_dir (the store runs inside fleetd) or etcd_servers (it runs elsewhere)'
+    const both = `store_dir (${at('storeDir')}) and etcd_servers (${at('etcdServers')})`
+    throw badConfig(`${both} cannot be used together`, hint)
   }
   if (storeDir === '' && storeListen !== '') {
-    throw new DaemonError('daemon/bad-config', `${describeSource(sources.storeListen)}: store_listen needs store_dir`, {
-      hint: 'set store_dir, or remove store_listen',
-    })
+    throw badConfig(`${at('storeListen')}: store_listen needs store_dir`, 'set store_dir, or remove store_listen')
   }
 }
+
+/** A `daemon/bad-config` error. */
+export const badConfig = (message: string, hint?: string) => new DaemonError('daemon/bad-config', message, { hint })
 
 /**
  * The interval at which the server of an idle watch is probed. The heartbeat already does that three times per TTL, so
@@ -278,11 +238,8 @@ export const probeMsOf = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number 
  * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
  * means exactly one third.
  */
-export function brakeOf({
-  brake,
-  brakeShare,
-  brakeWindow,
-}: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>): BrakePolicy | 'off' {
+export function brakeOf(config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>): BrakePolicy | 'off' {
+  const { brake, brakeShare, brakeWindow } = config
   if (!brake) return 'off'
   const isThird = brakeShare === options.brakeShare.default
   const movedShareMax = isThird ? defaultBrakePolicy.movedShareMax : brakeShare

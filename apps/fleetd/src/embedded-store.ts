@@ -1,12 +1,12 @@
 /** The store that runs inside fleetd (`store_dir`), optionally serving etcd's v2 API. */
+
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Metrics } from '@cluster/daemon'
 import { agentRights, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
-import { createHttpClient } from '@cluster/http'
-import type { Kv } from '@cluster/kv'
-import { openStore } from '@cluster/kv-server'
+import { createHttpClient, type HttpClient } from '@cluster/http'
+import { type EmbeddedMembers, openStore, readMemberStates } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet'
 import { createAgentGate } from '@cluster/trust'
@@ -19,7 +19,6 @@ import {
   parseListener,
   type Wiring,
 } from './listeners.ts'
-import { createStoreMembers } from './store-members.ts'
 import { choosePeer, membershipOf, persistPeerUrls, type StorePeers, withFleetdHint } from './store-peers.ts'
 
 export type EmbeddedStoreOptions = Wiring & {
@@ -29,22 +28,16 @@ export type EmbeddedStoreOptions = Wiring & {
   readonly metrics: Metrics
 }
 
-export type OpenedStore = {
-  readonly kv: Kv
-  readonly failed: Promise<never>
-  /** Undefined for a store with a single member. */
-  readonly members: StoreMembers | undefined
-}
-
 /**
  * Opens the store. `failed` rejects when the store has failed permanently. It then acknowledges no more writes, and the
  * daemon must exit.
  *
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
-export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions): Promise<OpenedStore> {
+export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions) {
   const { machine, programFolder, metrics, audit, log, signal, onClose } = options
   const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
+  const clock = systemClock
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
   const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
@@ -67,27 +60,21 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   })
   // Avoid an unhandled rejection before the caller awaits `failed`.
   failed.catch(() => undefined)
-  const waiting = { log, clock: systemClock, signal }
+  const waiting = { log, clock, signal }
   const { member, peerPort } = peers === undefined ? {} : await membershipOf(directory, name, peers, waiting)
   const store = await openStore({
     dir: directory,
     serve: listen,
     tls,
     access: browserAccessOf(config),
-    gate: createAgentGate({
-      rights: agentRights,
-      fleetPrefix,
-      overlayPrefix: defaultNetworkPrefix,
-      clock: systemClock,
-      audit,
-    }),
+    gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix: defaultNetworkPrefix, clock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,
     workerFile: join(programFolder, 'fleetd-store-worker.cjs'),
     log,
     meter: metrics.meter,
-    clock: systemClock,
+    clock,
     renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
     onFatal: (error) => fail(withFleetdHint(error, directory, peers?.own)),
   }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
@@ -115,3 +102,18 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
+
+/** The store's membership for fleet's API. The list comes from the store, and each member is asked for its own state. */
+const createStoreMembers = (members: EmbeddedMembers, client: HttpClient): StoreMembers => ({
+  async list() {
+    const listed = await members.list()
+    const states = await readMemberStates(listed, client)
+    if (states.some(({ behind }) => behind !== undefined)) return states
+    const urls = listed.flatMap(({ peerUrls }) => peerUrls).join(', ')
+    throw new FleetError('fleet/silent-store', `no member of the store says how it is, at ${urls}`, {
+      hint: 'ask a fleetd that keeps the store; for an etcd, use etcdctl',
+    })
+  },
+  add: (peerUrl) => members.add([peerUrl]),
+  remove: members.remove,
+})

@@ -52,17 +52,11 @@ export function chooseListeners(
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`
  */
-export const chooseStoreListener = ({
-  storeListen,
-  ...config
-}: ListenerConfig & Pick<FleetdConfig, 'storeListen'>): FleetdListener | undefined =>
-  storeListen === '' ? undefined : parseListener('store_listen', storeListen, config)
+export const chooseStoreListener = (config: ListenerConfig & Pick<FleetdConfig, 'storeListen'>) =>
+  config.storeListen === '' ? undefined : parseListener('store_listen', config.storeListen, config)
 
-export function parseListener(
-  option: string,
-  text: string,
-  { insecureAllowNetwork, apiCertfile = '', apiCafile = '' }: ListenerConfig,
-): FleetdListener {
+export function parseListener(option: string, text: string, config: ListenerConfig): FleetdListener {
+  const { insecureAllowNetwork, apiCertfile = '', apiCafile = '' } = config
   const invalid = (reason: string, hint: string): HttpError =>
     new HttpError('http/invalid-address', `${option}: ${JSON.stringify(text)}: ${reason}`, { hint })
   const [, scheme, place = text] = /^(https?):\/\/([^/]*)\/?$/.exec(text) ?? []

@@ -1,10 +1,9 @@
 /** Determines the machine ID of this fleetd. */
 
 import { randomBytes } from 'node:crypto'
-import { link, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FleetError } from '@cluster/fleet'
-import { ensureDirectory } from '@cluster/fs'
+import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { readMachineId } from '@cluster/systemd'
 import type { FleetdConfig } from './config.ts'
@@ -39,18 +38,12 @@ export async function chooseMachineId(
  */
 async function keepMachineId(directory: string): Promise<string> {
   const path = join(directory, 'machine-id')
-  const own = `${path}.${randomBytes(4).toString('hex')}`
   try {
     ensureDirectory(directory)
-    await writeFile(own, `${randomBytes(16).toString('hex')}\n`, { mode: 0o644 })
-    try {
-      // `link` is atomic, and fails instead of replacing an existing file.
-      await link(own, path)
-    } catch (error) {
-      if (!(error instanceof Error && 'code' in error && error.code === 'EEXIST')) throw error
-    } finally {
-      await rm(own, { force: true })
-    }
+    const id = `${randomBytes(16).toString('hex')}\n`
+    await writeFileAtomic(path, id, { mode: 0o644, exclusive: true }).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error
+    })
     return await readMachineId(path)
   } catch (cause) {
     throw new FleetError('fleet/local-record', `cannot store the ID of this machine in ${path}`, {

@@ -1,10 +1,10 @@
 /**
  * Detects whether this machine has the agent role. The store lets an agent write only its own keys (docs/security.md).
  */
-import { DaemonError } from '@cluster/daemon'
+
 import { readTlsFiles } from '@cluster/http'
 import { readCertificate, roleOf } from '@cluster/pki'
-import type { FleetdConfig } from './config.ts'
+import { badConfig, type FleetdConfig } from './config.ts'
 
 /**
  * The role comes from the client certificate for the store. Without `trust_dir` the store may not enforce roles, so
@@ -20,7 +20,6 @@ export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const servesApi = config.apiCertfile === certFile && config.listen.some((one) => one.startsWith('https:'))
   const setting = config.storeDir !== '' ? 'store_dir' : servesApi ? 'listen with https://' : undefined
   if (setting === undefined) return true
-  throw new DaemonError('daemon/bad-config', `${setting} cannot be used: ${certFile} is the certificate of an agent`, {
-    hint: 'remove the setting; to keep the store, then paste the line of "fleetctl token create --store" here',
-  })
+  const hint = 'remove the setting; to keep the store, then paste the line of "fleetctl token create --store" here'
+  throw badConfig(`${setting} cannot be used: ${certFile} is the certificate of an agent`, hint)
 }

@@ -76,11 +76,8 @@ async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: A
 }
 
 /** The flannel configuration for a new network. An existing configuration in the store takes precedence. */
-export const networkConfigOf = ({
-  overlay,
-  overlayNetwork,
-}: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
-  JSON.stringify({ Network: overlayNetwork, Backend: { Type: overlay } })
+export const networkConfigOf = (config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
+  JSON.stringify({ Network: config.overlayNetwork, Backend: { Type: config.overlay } })
 
 /**
  * Writes the network configuration unless the store has one. If the store is unreachable, this throws and `runOverlay`
@@ -100,12 +97,8 @@ export async function writeConfigIfAbsent(
     return
   }
   const found = written.error.found?.value ?? (await kv.get(key, signal))?.value
-  if (found !== wanted)
-    log.info('the store already has a network configuration; the options are not used', {
-      key,
-      found: excerpt(found ?? ''),
-      wanted,
-    })
+  const fields = { key, found: excerpt(found ?? ''), wanted }
+  if (found !== wanted) log.info('the store already has a network configuration; the options are not used', fields)
 }
 
 function findExternalFor({ overlayIface, publicIp }: OverlayConfig): FindExternal {

@@ -8,14 +8,11 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 /** A `RecordStore` in the file `path`. Each write replaces the file atomically. */
 export function createRecordFile(path: string): RecordStore {
   return {
-    async read() {
-      try {
-        return await readFile(path, 'utf8')
-      } catch (cause) {
-        if (isMissing(cause)) return undefined
+    read: () =>
+      readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
+        if (cause.code === 'ENOENT') return undefined
         throw failure(path, 'read', cause)
-      }
-    },
+      }),
     async write(text) {
       try {
         ensureDirectory(dirname(path))
@@ -26,8 +23,6 @@ export function createRecordFile(path: string): RecordStore {
     },
   }
 }
-
-const isMissing = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'ENOENT'
 
 const failure = (path: string, what: 'read' | 'written', cause: unknown): FleetError =>
   new FleetError('fleet/local-record', `${path} cannot be ${what}`, {

@@ -2,6 +2,7 @@
  * Determines which entry of `peers` is this fleetd, and whether its store bootstraps a new cluster or joins an existing
  * one.
  */
+
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
@@ -85,11 +86,8 @@ const peersFile = (directory: string) => createRecordFile(`${resolve(directory)}
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
  * cluster ID.
  */
-export async function persistPeerUrls(
-  directory: string,
-  members: EmbeddedMembers,
-  { log, clock, signal }: Waiting,
-): Promise<void> {
+export async function persistPeerUrls(directory: string, members: EmbeddedMembers, waiting: Waiting): Promise<void> {
+  const { log, clock, signal } = waiting
   for (let written = ''; !signal.aborted; await clock.sleep(askEveryMs, signal)) {
     const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')
     if (text === written) continue
@@ -104,11 +102,9 @@ export async function persistPeerUrls(
  * Finds the cluster that the other peers already run, and waits until this member has been added to it. Returns
  * undefined if no peer answers, in which case this member bootstraps a new cluster.
  */
-async function clusterOf(
-  directory: string,
-  { own, urls, tls, onlyJoins }: StorePeers,
-  { log, clock, signal }: Waiting,
-): Promise<JoinedCluster | undefined> {
+async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting): Promise<JoinedCluster | undefined> {
+  const { own, urls, tls, onlyJoins } = peers
+  const { log, clock, signal } = waiting
   const remembered = (await peersFile(directory).read())?.match(/\S+/g) ?? []
   const others = [...new Set([...urls, ...remembered])].filter((url) => url !== own)
   await using client = createHttpClient({ tls })

@@ -1,12 +1,13 @@
 /** Wires `@cluster/trust` into fleetd. This file is loaded only when `trust_dir` is set. */
+
 import { DaemonError } from '@cluster/daemon'
-import { createKeyspace, type ListCertificates } from '@cluster/fleet'
+import { createKeyspace } from '@cluster/fleet'
 import { serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
 import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
-import type { FleetdConfig } from './config.ts'
+import { badConfig, type FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   browserAccessOf,
@@ -15,11 +16,6 @@ import {
   parseListener,
   type Wiring,
 } from './listeners.ts'
-
-export type Trust = Pick<TrustManager, 'renewUntil'> & {
-  readonly run: (kv: Kv, signal: AbortSignal) => Promise<void>
-  readonly certificates: (kv: Kv) => ListCertificates
-}
 
 /** Fills in the TLS file options that are not set with the files in `trust_dir`. */
 export function withTrustFiles(config: FleetdConfig): FleetdConfig {
@@ -38,35 +34,28 @@ export function withTrustFiles(config: FleetdConfig): FleetdConfig {
  *
  * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
  */
-export async function openTrust(config: FleetdConfig, machine: string, wiring: Wiring): Promise<Trust> {
+export async function openTrust(config: FleetdConfig, machine: string, wiring: Wiring) {
   const common = { machine, lifetimeMs: config.certificateLife, clock }
-  const manager = await openTrustManager(config.trustDir, { ...common, random, log: wiring.log }).catch(
-    (error: unknown) => {
-      throw error instanceof TrustError
-        ? new DaemonError('daemon/bad-config', error.message, { hint: error.hint })
-        : error
-    },
-  )
+  const options = { ...common, random, log: wiring.log }
+  const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
+    throw error instanceof TrustError ? badConfig(error.message, error.hint) : error
+  })
   if (config.joinListen !== '') await serveJoins(config, manager, wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
   return {
     renewUntil: manager.renewUntil,
-    run: (kv, signal) =>
-      manager.run(
-        { kv, prefix, isPresent: async (id) => (await kv.get(keyspace.machine(id), signal)) !== undefined },
-        signal,
-      ),
-    certificates: (kv) => (signal) =>
+    run(kv: Kv, signal: AbortSignal): Promise<void> {
+      const isPresent = async (id: string) => (await kv.get(keyspace.machine(id), signal)) !== undefined
+      return manager.run({ kv, prefix, isPresent }, signal)
+    },
+    certificates: (kv: Kv) => (signal: AbortSignal) =>
       listCertificateExpiries({ ...common, kv, prefix, storage: manager.storage }, signal),
   }
 }
 
-async function serveJoins(
-  config: FleetdConfig,
-  { authority, storage }: TrustManager,
-  { audit, onClose, log }: Wiring,
-): Promise<void> {
+async function serveJoins(config: FleetdConfig, { authority, storage }: TrustManager, wiring: Wiring): Promise<void> {
+  const { audit, onClose, log } = wiring
   const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
   if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
   if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)

@@ -1,24 +1,22 @@
-import type { Invocation } from '@cluster/cli'
+import { joinPem } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { command } from '../context.ts'
 
 export const chain = command({
   usage: '[NAME]',
   description: 'Prints the certificate of the authority, followed by that of NAME.',
   examples: [{ line: 'cactl chain > ca.crt', about: 'for clients, so that they trust your servers' }],
   argsMax: 1,
-  run: runChain,
+  async run({ io, depot }, { args: [name] }) {
+    const trusted = await depot.readTrusted()
+    const certificate = name === undefined ? undefined : await depot.readCertificate(name)
+    // Printed only on a terminal, because some scripts treat any output on stderr as a failure.
+    if (io.stderr.isTerminal)
+      io.stderr.write(`Outputting ${name === undefined ? 'CA' : 'CA and Host'} certificate body:\n`)
+    io.stdout.write(joinPem(trusted.concat(certificate ?? [])))
+    return 0
+  },
 })
-
-async function runChain({ io, depot }: Context, { args: [name] }: Invocation): Promise<number> {
-  const trusted = await depot.readTrusted()
-  const certificate = name === undefined ? undefined : await depot.readCertificate(name)
-  // Printed only on a terminal, because some scripts treat any output on stderr as a failure.
-  if (io.stderr.isTerminal)
-    io.stderr.write(`Outputting ${name === undefined ? 'CA' : 'CA and Host'} certificate body:\n`)
-  io.stdout.write([...trusted, ...(certificate === undefined ? [] : [certificate])].map(({ pem }) => pem).join(''))
-  return 0
-}
 
 export const bundle = command({
   usage: 'NAME',
@@ -27,9 +25,7 @@ export const bundle = command({
   examples: [{ line: 'cactl bundle core-01 > server.crt', about: 'for --cert-file' }],
   argsMax: 1,
   run: async ({ io, depot }, { args }) => {
-    const certificate = await depot.readCertificate(nameIn(args))
-    const intermediates = await depot.readIntermediates()
-    io.stdout.write([certificate, ...intermediates].map(({ pem }) => pem).join(''))
+    io.stdout.write(joinPem([await depot.readCertificate(nameIn(args)), ...(await depot.readIntermediates())]))
     return 0
   },
 })

@@ -1,20 +1,9 @@
 import { writeFile } from 'node:fs/promises'
-import { booleanFlag, choiceFlag, type Invocation, stringFlag } from '@cluster/cli'
+import { booleanFlag, choiceFlag, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 import { renderTar } from '../tar.ts'
-
-const exportFlags = {
-  insecure: booleanFlag({ help: 'Write the private key without encryption' }),
-  p12: stringFlag({ placeholder: 'FILE', help: 'Write a PKCS#12 file for a browser' }),
-  output: choiceFlag({
-    choices: ['tar', 'json'],
-    default: 'tar',
-    placeholder: 'VALUE',
-    help: 'Form of the answer: tar, json',
-  }),
-}
 
 export const exportFiles = command({
   usage: '[--insecure] [NAME]',
@@ -25,35 +14,41 @@ export const exportFiles = command({
     { line: 'cactl export --p12 ann.p12 ann', about: 'for the browser of a person' },
     { line: 'cactl export --output json core-01 | cfssljson -bare core-01', about: 'for programs that know cfssl' },
   ],
-  flags: exportFlags,
+  flags: {
+    insecure: booleanFlag({ help: 'Write the private key without encryption' }),
+    p12: stringFlag({ placeholder: 'FILE', help: 'Write a PKCS#12 file for a browser' }),
+    output: choiceFlag({
+      choices: ['tar', 'json'],
+      default: 'tar',
+      placeholder: 'VALUE',
+      help: 'Form of the answer: tar, json',
+    }),
+  },
   argsMax: 1,
-  run: runExportFiles,
-})
-
-async function runExportFiles(context: Context, { flags, args }: Invocation<typeof exportFlags>): Promise<number> {
-  const { io, depot, now } = context
-  const browserFile = flags.p12
-  if (browserFile !== '') return await exportForBrowser(context, nameIn(args), browserFile)
-  const [name] = args
-  const isInsecure = flags.insecure
-  const isJson = flags.output === 'json'
-  if (io.stdout.isTerminal && !isJson)
-    throw new PkiError('pki/not-allowed', 'a tar archive is not for a terminal', { hint: 'add: | tar xf -' })
-  const { pem } = name === undefined ? await depot.readAuthorityCertificate() : await depot.readCertificate(name)
-  const key = await keyOf(context, name, isInsecure)
-  if (isJson) {
-    const csr = name === undefined ? '' : (await depot.readRequest(name)).pem
-    io.stdout.write(renderCfsslOutput({ cert: pem, csr, key }))
+  async run(context, { flags, args }) {
+    const { io, depot, now } = context
+    if (flags.p12 !== '') return await exportForBrowser(context, nameIn(args), flags.p12)
+    const [name] = args
+    const isInsecure = flags.insecure
+    const isJson = flags.output === 'json'
+    if (io.stdout.isTerminal && !isJson)
+      throw new PkiError('pki/not-allowed', 'a tar archive is not for a terminal', { hint: 'add: | tar xf -' })
+    const { pem } = name === undefined ? await depot.readAuthorityCertificate() : await depot.readCertificate(name)
+    const key = await keyOf(context, name, isInsecure)
+    if (isJson) {
+      const csr = name === undefined ? '' : (await depot.readRequest(name)).pem
+      io.stdout.write(renderCfsslOutput({ cert: pem, csr, key }))
+      return 0
+    }
+    const file = name ?? 'ca'
+    const files = [
+      { name: `${file}.crt`, mode: 0o644, text: pem },
+      { name: `${file}.key${isInsecure ? '.insecure' : ''}`, mode: 0o600, text: key },
+    ]
+    io.stdout.write(renderTar(files, now()))
     return 0
-  }
-  const file = name ?? 'ca'
-  const files = [
-    { name: `${file}.crt`, mode: 0o644, text: pem },
-    { name: `${file}.key${isInsecure ? '.insecure' : ''}`, mode: 0o600, text: key },
-  ]
-  io.stdout.write(renderTar(files, now()))
-  return 0
-}
+  },
+})
 
 async function keyOf({ depot, passphrases }: Context, name: string | undefined, isInsecure: boolean): Promise<string> {
   const pem = name === undefined ? await depot.readAuthorityKeyFile() : await depot.readKeyFile(name)

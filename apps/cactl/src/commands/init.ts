@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { type Invocation, listFlag, stringFlag } from '@cluster/cli'
+import { listFlag, stringFlag } from '@cluster/cli'
 import {
   type Authority,
   authorityOf,
@@ -21,18 +21,6 @@ import {
 } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 
-const initFlags = {
-  cert: stringFlag({
-    placeholder: 'FILE',
-    help: 'Take over this certificate; the file also holds its issuers, up to the root',
-  }),
-  key: stringFlag({ placeholder: 'FILE', help: 'Take over this private key' }),
-  ...subjectFlags,
-  permit: listFlag({ placeholder: 'NAME,...', help: 'Sign only for these domains and address ranges' }),
-  ...keyFlags,
-  ...lifetimeFlags,
-}
-
 export const init = command({
   usage: '[--cert FILE --key FILE]',
   description:
@@ -42,32 +30,39 @@ export const init = command({
     { line: 'cactl init --permit example.org,10.0.0.0/8', about: 'one that can only sign for these names' },
     { line: 'cactl init --cert ca.pem --key ca-key.pem', about: 'take over an authority' },
   ],
-  flags: initFlags,
+  flags: {
+    cert: stringFlag({
+      placeholder: 'FILE',
+      help: 'Take over this certificate; the file also holds its issuers, up to the root',
+    }),
+    key: stringFlag({ placeholder: 'FILE', help: 'Take over this private key' }),
+    ...subjectFlags,
+    permit: listFlag({ placeholder: 'NAME,...', help: 'Sign only for these domains and address ranges' }),
+    ...keyFlags,
+    ...lifetimeFlags,
+  },
   argsMax: 0,
-  run: runInit,
+  async run(context, invocation) {
+    const { io, depot, passphrases, now } = context
+    if (await depot.hasAuthority()) throw alreadyExistsError('CA')
+    const { flags } = invocation
+    const { cert, key, permit: permitted } = flags
+    const created = now()
+    const authority =
+      cert !== '' || key !== ''
+        ? await takeOver(context, cert, key)
+        : await createAuthority({
+            subject: subjectIn(flags, authorityName(created)),
+            keyType: keyTypeIn(invocation),
+            lifetimeMs: lifetimeIn(invocation),
+            nameConstraints: permitted.length === 0 ? undefined : onlyFor(permitted),
+            now: created,
+          })
+    await depot.createAuthority(authority, await passphrases.choose())
+    io.stdout.write('Created ca/key\nCreated ca/crt\n')
+    return 0
+  },
 })
-
-async function runInit(context: Context, invocation: Invocation<typeof initFlags>): Promise<number> {
-  const { flags } = invocation
-  const { io, depot, passphrases, now } = context
-  if (await depot.hasAuthority()) throw alreadyExistsError('CA')
-  const permitted = flags.permit
-  const [cert, key] = [flags.cert, flags.key]
-  const created = now()
-  const authority =
-    cert !== '' || key !== ''
-      ? await takeOver(context, cert, key)
-      : await createAuthority({
-          subject: subjectIn(flags, authorityName(created)),
-          keyType: keyTypeIn(invocation),
-          lifetimeMs: lifetimeIn(invocation),
-          nameConstraints: permitted.length === 0 ? undefined : onlyFor(permitted),
-          now: created,
-        })
-  await depot.createAuthority(authority, await passphrases.choose())
-  io.stdout.write('Created ca/key\nCreated ca/crt\n')
-  return 0
-}
 
 async function takeOver({ passphrases }: Context, cert: string, key: string): Promise<Authority> {
   if (cert === '' || key === '')

@@ -1,16 +1,8 @@
 import { readFile } from 'node:fs/promises'
-import { type Invocation, listFlag, stringFlag } from '@cluster/cli'
+import { listFlag, stringFlag } from '@cluster/cli'
 import { createKey, createRequest, readCfsslRequest } from '@cluster/pki'
 import { alreadyExistsError, keyFlags, keyTypeIn, nameIn, subjectFlags, subjectIn } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
-
-const newCertFlags = {
-  ip: listFlag({ placeholder: 'ADDRESS', help: 'IP address of the machine; 127.0.0.1 if you give no name at all' }),
-  domain: listFlag({ placeholder: 'NAME', help: 'DNS name of the machine' }),
-  ...subjectFlags,
-  csrJson: stringFlag({ placeholder: 'FILE', help: 'Take names and kind of key from a request file of cfssl' }),
-  ...keyFlags,
-}
+import { command } from '../context.ts'
 
 export const newCert = command({
   usage: '[--ip ADDRESS] [--domain NAME] NAME',
@@ -23,30 +15,31 @@ export const newCert = command({
     },
     { line: 'cactl new-cert --csr-json csr.json core-01', about: 'from a request file of cfssl' },
   ],
-  flags: newCertFlags,
+  flags: {
+    ip: listFlag({ placeholder: 'ADDRESS', help: 'IP address of the machine; 127.0.0.1 if you give no name at all' }),
+    domain: listFlag({ placeholder: 'NAME', help: 'DNS name of the machine' }),
+    ...subjectFlags,
+    csrJson: stringFlag({ placeholder: 'FILE', help: 'Take names and kind of key from a request file of cfssl' }),
+    ...keyFlags,
+  },
   argsMax: 1,
-  run: runNewCert,
+  async run({ io, depot, passphrases }, invocation) {
+    const { flags, args } = invocation
+    const name = nameIn(args)
+    // The name of a revoked host can be used again.
+    if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
+      throw alreadyExistsError('Certificate request')
+    const file = flags.csrJson
+    const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
+    const given = [...flags.ip, ...flags.domain, ...(asked?.names ?? [])]
+    const key = await createKey(asked?.keyType ?? keyTypeIn(invocation))
+    const request = await createRequest({
+      subject: asked?.subject ?? subjectIn(flags, name),
+      key,
+      names: given.length > 0 ? given : ['127.0.0.1'],
+    })
+    await depot.createRequest(name, request, key, await passphrases.choose())
+    io.stdout.write(`Created ${name}/key\nCreated ${name}/csr\n`)
+    return 0
+  },
 })
-
-async function runNewCert(
-  { io, depot, passphrases }: Context,
-  invocation: Invocation<typeof newCertFlags>,
-): Promise<number> {
-  const { flags, args } = invocation
-  const name = nameIn(args)
-  // The name of a revoked host can be used again.
-  if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
-    throw alreadyExistsError('Certificate request')
-  const file = flags.csrJson
-  const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
-  const given = [...flags.ip, ...flags.domain, ...(asked?.names ?? [])]
-  const key = await createKey(asked?.keyType ?? keyTypeIn(invocation))
-  const request = await createRequest({
-    subject: asked?.subject ?? subjectIn(flags, name),
-    key,
-    names: given.length > 0 ? given : ['127.0.0.1'],
-  })
-  await depot.createRequest(name, request, key, await passphrases.choose())
-  io.stdout.write(`Created ${name}/key\nCreated ${name}/csr\n`)
-  return 0
-}

@@ -1,30 +1,21 @@
-import type { Invocation } from '@cluster/cli'
 import { renewCertificate } from '@cluster/pki'
 import { lifetimeFlags, lifetimeIn, nameIn } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
-
-const renewFlags = lifetimeFlags
+import { command } from '../context.ts'
 
 export const renew = command({
   usage: 'NAME',
   description:
     'Replaces a certificate by one with the same names and purpose that expires later. The old one stays valid until it expires.',
   examples: [{ line: 'cactl renew core-01', about: 'for as long as the last time' }],
-  flags: renewFlags,
+  flags: lifetimeFlags,
   argsMax: 1,
-  run: runRenew,
+  async run({ io, depot, passphrases, now }, invocation) {
+    const name = nameIn(invocation.args)
+    const current = await depot.readCertificate(name)
+    const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
+    const renewed = await renewCertificate(authority, current, { lifetimeMs: lifetimeIn(invocation), now: now() })
+    await depot.replaceCertificate(name, renewed)
+    io.stdout.write(`Renewed ${name}/crt: valid until ${renewed.notAfter.toISOString()}\n`)
+    return 0
+  },
 })
-
-async function runRenew(
-  { io, depot, passphrases, now }: Context,
-  invocation: Invocation<typeof renewFlags>,
-): Promise<number> {
-  const { args } = invocation
-  const name = nameIn(args)
-  const current = await depot.readCertificate(name)
-  const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
-  const renewed = await renewCertificate(authority, current, { lifetimeMs: lifetimeIn(invocation), now: now() })
-  await depot.replaceCertificate(name, renewed)
-  io.stdout.write(`Renewed ${name}/crt: valid until ${renewed.notAfter.toISOString()}\n`)
-  return 0
-}

@@ -1,42 +1,35 @@
-import { choiceFlag, type Invocation } from '@cluster/cli'
+import { choiceFlag } from '@cluster/cli'
+import { joinPem } from '@cluster/pki'
 import { nameIn } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
-
-const revokeFlags = {
-  reason: choiceFlag({
-    choices: ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'],
-    default: 'unspecified',
-    placeholder: 'VALUE',
-    help: 'Why: unspecified, keyCompromise, superseded, cessationOfOperation, affiliationChanged',
-  }),
-}
+import { command } from '../context.ts'
 
 export const revoke = command({
   usage: '[--reason REASON] NAME',
   description:
     'Revokes every certificate that NAME ever got, and makes the revocation list anew. It counts where that list is.',
   examples: [{ line: 'cactl revoke --reason keyCompromise core-01', about: 'after a machine was stolen' }],
-  flags: revokeFlags,
+  flags: {
+    reason: choiceFlag({
+      choices: ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'],
+      default: 'unspecified',
+      placeholder: 'VALUE',
+      help: 'Why: unspecified, keyCompromise, superseded, cessationOfOperation, affiliationChanged',
+    }),
+  },
   argsMax: 1,
-  run: runRevoke,
+  async run({ io, depot, passphrases, now }, { flags, args }) {
+    const name = nameIn(args)
+    await passphrases.open('CA key', async (passphrase) => {
+      // Verify the passphrase first. Otherwise the journal could record a revocation that cannot be published.
+      await depot.readAuthority(passphrase)
+      const { length } = await depot.revoke(name, flags.reason, now())
+      io.stdout.write(`Revoked ${length === 1 ? '1 certificate' : `${length} certificates`} of ${name}\n`)
+      await depot.publishRevocationLists(passphrase, now())
+    })
+    io.stdout.write('Copy ca.crl from the depot to your servers: until then they let it in.\n')
+    return 0
+  },
 })
-
-async function runRevoke(
-  { io, depot, passphrases, now }: Context,
-  { flags, args }: Invocation<typeof revokeFlags>,
-): Promise<number> {
-  const name = nameIn(args)
-  const reason = flags.reason
-  await passphrases.open('CA key', async (passphrase) => {
-    // Verify the passphrase first. Otherwise the journal could record a revocation that cannot be published.
-    await depot.readAuthority(passphrase)
-    const { length } = await depot.revoke(name, reason, now())
-    io.stdout.write(`Revoked ${length === 1 ? '1 certificate' : `${length} certificates`} of ${name}\n`)
-    await depot.publishRevocationLists(passphrase, now())
-  })
-  io.stdout.write('Copy ca.crl from the depot to your servers: until then they let it in.\n')
-  return 0
-}
 
 export const printRevocationList = command({
   description: 'Makes the revocation list anew and prints it. A list is valid for a week: run this each day.',
@@ -44,7 +37,7 @@ export const printRevocationList = command({
   argsMax: 0,
   run: async ({ io, depot, passphrases, now }) => {
     const lists = await passphrases.open('CA key', (passphrase) => depot.publishRevocationLists(passphrase, now()))
-    io.stdout.write(lists.map(({ pem }) => pem).join(''))
+    io.stdout.write(joinPem(lists))
     return 0
   },
 })

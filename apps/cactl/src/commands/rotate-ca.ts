@@ -1,4 +1,4 @@
-import { choiceFlag, type Invocation } from '@cluster/cli'
+import { choiceFlag } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
 import { authorityName } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
@@ -11,37 +11,30 @@ const next = {
   signing: 'Copy the new certificates to their machines.\nWhen all have them: cactl rotate-ca --step finish\n',
 } as const
 
-const rotateCaFlags = {
-  step: choiceFlag({
-    choices: ['prepare', 'sign', 'finish'],
-    default: undefined,
-    placeholder: 'STEP',
-    help: 'prepare, sign or finish',
-  }),
-}
-
 export const rotateAuthority = command({
   usage: '[--step STEP]',
   description:
     'Replaces the authority in three steps: prepare makes a new one, sign lets it sign all certificates anew, finish forgets the old one. Between them you copy files to your machines; without --step it says which.',
   examples: [{ line: 'cactl rotate-ca', about: 'what to do next' }],
-  flags: rotateCaFlags,
+  flags: {
+    step: choiceFlag({
+      choices: ['prepare', 'sign', 'finish'],
+      default: undefined,
+      placeholder: 'STEP',
+      help: 'prepare, sign or finish',
+    }),
+  },
   argsMax: 0,
-  run: runRotateAuthority,
+  async run(context, { flags, given }) {
+    const { io, depot } = context
+    await take(context, flags.step)
+    const rotation = await depot.readRotation()
+    io.stdout.write(
+      rotation === 'none' && given.step ? 'Copy the output of "cactl chain" to every machine again.\n' : next[rotation],
+    )
+    return 0
+  },
 })
-
-async function runRotateAuthority(
-  context: Context,
-  { flags, given }: Invocation<typeof rotateCaFlags>,
-): Promise<number> {
-  const { io, depot } = context
-  await take(context, flags.step)
-  const rotation = await depot.readRotation()
-  io.stdout.write(
-    rotation === 'none' && given.step ? 'Copy the output of "cactl chain" to every machine again.\n' : next[rotation],
-  )
-  return 0
-}
 
 async function take({ io, depot, passphrases, now }: Context, step: string | undefined): Promise<void> {
   if (step === 'prepare') {

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { type FlagValues, type Invocation, stringFlag } from '@cluster/cli'
+import { type FlagValues, stringFlag } from '@cluster/cli'
 import {
   PkiError,
   type Profile,
@@ -10,7 +10,7 @@ import {
   signRequest,
 } from '@cluster/pki'
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeIn, nameIn } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { command } from '../context.ts'
 
 /**
  * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
@@ -38,36 +38,31 @@ export const sign = command({
   ],
   flags: signFlags,
   argsMax: 1,
-  run: runSign,
+  async run({ io, depot, passphrases, now }, invocation) {
+    const { flags, args } = invocation
+    const name = nameIn(args)
+    if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
+      throw alreadyExistsError('Certificate')
+    const file = flags.csr
+    const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
+    // The subject of an external request is untrusted, so NAME replaces it.
+    const subject = file === '' ? undefined : name
+    const { profile, lifetimeMs } = await profileIn(flags)
+    const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
+    const certificate = await signRequest(authority, request, {
+      profile,
+      subject,
+      lifetimeMs: lifetimeIn(invocation) ?? lifetimeMs,
+      now: now(),
+    })
+    await depot.createCertificate(name, certificate)
+    io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
+    // Show the names from an external request: with an extra name, its sender could impersonate another server.
+    const names = certificate.extensions.subjectAltName.map(({ value }) => value)
+    if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
+    return 0
+  },
 })
-
-async function runSign(
-  { io, depot, passphrases, now }: Context,
-  invocation: Invocation<typeof signFlags>,
-): Promise<number> {
-  const { flags, args } = invocation
-  const name = nameIn(args)
-  if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
-    throw alreadyExistsError('Certificate')
-  const file = flags.csr
-  const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
-  // The subject of an external request is untrusted, so NAME replaces it.
-  const subject = file === '' ? undefined : name
-  const { profile, lifetimeMs } = await profileIn(flags)
-  const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
-  const certificate = await signRequest(authority, request, {
-    profile,
-    subject,
-    lifetimeMs: lifetimeIn(invocation) ?? lifetimeMs,
-    now: now(),
-  })
-  await depot.createCertificate(name, certificate)
-  io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
-  // Show the names from an external request: with an extra name, its sender could impersonate another server.
-  const names = certificate.extensions.subjectAltName.map(({ value }) => value)
-  if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
-  return 0
-}
 
 async function profileIn(
   flags: FlagValues<typeof signFlags>,

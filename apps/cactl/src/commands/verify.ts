@@ -1,22 +1,10 @@
 import { readFile } from 'node:fs/promises'
-import { choiceFlag, type Invocation, printJson, stringFlag } from '@cluster/cli'
+import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
 import { hostOf } from '@cluster/http'
 import { check, readCertificates } from '@cluster/pki'
 import { nameIn, reportFormatFlag } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { command } from '../context.ts'
 import { isServer, resolveCertificateChain } from '../named-certificate.ts'
-
-const verifyFlags = {
-  name: stringFlag({ placeholder: 'NAME', help: 'The name or address that clients dial' }),
-  purpose: choiceFlag({
-    choices: ['server', 'client'],
-    default: undefined,
-    placeholder: 'VALUE',
-    help: 'What it is used for: server or client',
-  }),
-  ca: stringFlag({ placeholder: 'FILE', help: 'Trust these authorities, not that of the depot' }),
-  output: reportFormatFlag,
-}
 
 export const verify = command({
   usage: '[--name NAME] [--purpose server|client] NAME|FILE|URL',
@@ -25,27 +13,35 @@ export const verify = command({
     { line: 'cactl verify https://10.0.0.1:2379', about: 'why clients refuse a server that runs' },
     { line: 'cactl verify --purpose server --name 10.0.0.1 core-01', about: 'whether they will accept a new one' },
   ],
-  flags: verifyFlags,
+  flags: {
+    name: stringFlag({ placeholder: 'NAME', help: 'The name or address that clients dial' }),
+    purpose: choiceFlag({
+      choices: ['server', 'client'],
+      default: undefined,
+      placeholder: 'VALUE',
+      help: 'What it is used for: server or client',
+    }),
+    ca: stringFlag({ placeholder: 'FILE', help: 'Trust these authorities, not that of the depot' }),
+    output: reportFormatFlag,
+  },
   argsMax: 1,
-  run: runVerify,
+  async run(context, { flags, args }) {
+    const { io, depot, now } = context
+    const word = nameIn(args)
+    const [certificate, ...intermediates] = await resolveCertificateChain(context, word)
+    const [file, name, purpose] = [flags.ca, flags.name, flags.purpose]
+    const findings = check(certificate, {
+      authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),
+      intermediates,
+      name: name !== '' ? name : isServer(word) ? hostOf(word) : undefined,
+      purpose: purpose ?? (isServer(word) ? 'server' : undefined),
+      revocationLists: file === '' ? await depot.readRevocationLists() : undefined,
+      now: now(),
+    })
+    const isRefused = findings.some(({ severity }) => severity === 'error')
+    if (flags.output === 'json') printJson(io, findings)
+    else if (findings.length === 0) io.stdout.write(`${word}: OK\n`)
+    else for (const { severity, message, hint } of findings) io.stdout.write(`${severity}: ${message}\n  -> ${hint}\n`)
+    return isRefused ? 1 : 0
+  },
 })
-
-async function runVerify(context: Context, { flags, args }: Invocation<typeof verifyFlags>): Promise<number> {
-  const { io, depot, now } = context
-  const word = nameIn(args)
-  const [certificate, ...intermediates] = await resolveCertificateChain(context, word)
-  const [file, name, purpose] = [flags.ca, flags.name, flags.purpose]
-  const findings = check(certificate, {
-    authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),
-    intermediates,
-    name: name !== '' ? name : isServer(word) ? hostOf(word) : undefined,
-    purpose: purpose ?? (isServer(word) ? 'server' : undefined),
-    revocationLists: file === '' ? await depot.readRevocationLists() : undefined,
-    now: now(),
-  })
-  const isRefused = findings.some(({ severity }) => severity === 'error')
-  if (flags.output === 'json') printJson(io, findings)
-  else if (findings.length === 0) io.stdout.write(`${word}: OK\n`)
-  else for (const { severity, message, hint } of findings) io.stdout.write(`${severity}: ${message}\n  -> ${hint}\n`)
-  return isRefused ? 1 : 0
-}
