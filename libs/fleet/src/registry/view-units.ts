@@ -122,7 +122,7 @@ export function createViewUnits({ report, usable }: ViewProblems) {
 
   return {
     /** Applies the current entry of a key; `undefined` means deleted. */
-    take(meaning: UnitKey, entry: KvEntry | undefined): void {
+    take(meaning: UnitKey, entry: KvEntry | undefined) {
       if (meaning.kind !== 'unit-text') return takeJobPart(meaning.unit, meaning.kind, entry)
       const { hash } = meaning
       if (entry === undefined) texts.delete(hash)
