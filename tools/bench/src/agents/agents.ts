@@ -160,14 +160,14 @@ function playMachine(kv: Kv, id: string, units: readonly string[], part: AgentPa
     const unit = units[next++ % units.length]
     if (unit === undefined) return
     await agent.refreshState(unit, state, stateTtlSeconds)
-    await agent.refreshHeartbeat(unit, id, stateTtlSeconds)
+    await agent.keys.heartbeat(unit).refresh(id, stateTtlSeconds)
   }
   return {
     async arrive() {
       await agent.writeMachine(machine, ttlSeconds, { kind: 'absent' })
       for (const unit of units) {
         await agent.publishState(unit, state, stateTtlSeconds)
-        await agent.startHeartbeat(unit, id, stateTtlSeconds)
+        await agent.keys.heartbeat(unit).put(id, { ttlSeconds: stateTtlSeconds })
       }
     },
     run: (signal) =>
