@@ -1,7 +1,7 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 import { openSocketPeers, type PeerMessage, type SocketPeers } from '@cluster/replica/parts'
 import { type MemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import { readMembers } from '../src/membership.ts'
@@ -293,6 +293,54 @@ describe('three members', () => {
     await until(() => away.appliedIndex === leader.appliedIndex)
     expect(snapshots.size).toBe(1)
     await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('restart a snapshot transfer within seconds when a late request has moved the leader past a lost part', async () => {
+    const { network, settle, start, until } = createCluster({ recentMax: 10, storeOptions: { partBytesMax: 256 } })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const away = await until(() => members.find((member) => member !== leader))
+    await settle(away.close(20))
+    await settle(Promise.all(Array.from({ length: 50 }, (_, key) => propose(leader, set(`${key}`, 'x')))))
+    const parts: number[] = []
+    network.passes = (message) => {
+      if (message.type !== 'snapshot-part' || parts.push(message.number) !== 2) return true
+      const { from: to, to: from } = message
+      network.deliver({ type: 'snapshot-request', from, to, member: from, number: 2, atLeast: 0 })
+      return false
+    }
+    const startMs = leader.nowMs()
+    const back = await settle(start(away.status.memberId))
+    expect(parts.slice(0, 4)).toEqual([0, 1, 2, 0])
+    // Virtual time. The follower would give up by itself only after 20 s.
+    expect(leader.nowMs() - startMs).toBeLessThan(10_000)
+    await settle(Promise.all([back, ...members].map((member) => member.close(20))))
+  })
+
+  it('close their log although the unfinished file of a snapshot from the leader cannot be removed', async () => {
+    const { disks, network, settle, start, until } = createCluster({ recentMax: 10 })
+    const members = await settle(Promise.all(ids.map((id) => start(id))))
+    const leader = await until(() => members.find(isLeader))
+    const away = await until(() => members.find((member) => member !== leader))
+    const { memberId } = away.status
+    network.passes = ({ from, to }) => from !== memberId && to !== memberId
+    for (let key = 0; key < 50; key += 1) await settle(propose(leader, set(`${key}`, 'x')))
+    let isUnfinished = false
+    network.passes = (message) => {
+      isUnfinished ||= message.type === 'snapshot-request' && message.number === 1
+      return !isUnfinished
+    }
+    const disk = await until(() => isUnfinished && disks.get(memberId))
+    const unlink = vi.spyOn(disk, 'unlink').mockImplementationOnce(() => {
+      throw Object.assign(new Error('i/o error'), { code: 'EIO' })
+    })
+    await settle(away.close(20))
+    expect(unlink.mock.calls[0]).toEqual([expect.stringContaining('/snapshots/')])
+    network.passes = () => true
+    // An open log would still lock the directory.
+    const back = await settle(start(memberId))
+    expect(back.store.childrenOf('/1')).toHaveLength(50)
+    await settle(Promise.all([back, ...members].map((member) => member.close(20))))
   })
 
   it('need no second start when the news of a snapshot is lost', async () => {

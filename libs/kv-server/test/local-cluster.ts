@@ -1,5 +1,6 @@
 /** Three members in one process, each with a disk of its own, over a network in memory. */
 
+import type { StoreOptions } from '@cluster/kv-store/v2'
 import { encodeFounders, type Peers, type SnapshotLimits } from '@cluster/replica/parts'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
@@ -14,6 +15,7 @@ export function createCluster({
   join,
   turn = () => new Promise((resolve) => setImmediate(resolve)),
   recentMax,
+  storeOptions,
   limits = {},
   onFatal = () => undefined,
   aheadMs = () => 0,
@@ -23,6 +25,7 @@ export function createCluster({
   readonly seed?: number
   /** Entries that members keep in memory for others. */
   readonly recentMax?: number | undefined
+  readonly storeOptions?: StoreOptions
   readonly limits?: Partial<SnapshotLimits>
   readonly onFatal?: (id: string, error: Error) => void
   /** How far a member's wall clock is ahead. */
@@ -72,6 +75,7 @@ export function createCluster({
     return openLocalReplica({
       isForcedNewCluster,
       recentMax,
+      storeOptions,
       limits,
       onFatal: (error) => onFatal(id, error),
       disk,

@@ -1,5 +1,5 @@
 /** The replica with its pipeline in one thread over a disk in memory, with clocks that the test sets. */
-import type { Command } from '@cluster/kv-store/v2'
+import type { Command, StoreOptions } from '@cluster/kv-store/v2'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
   type Caller,
@@ -21,6 +21,7 @@ export type LocalReplicaOptions = {
   readonly onFatal?: (error: Error) => void
   readonly log?: Logger
   readonly isForcedNewCluster?: boolean
+  readonly storeOptions?: StoreOptions | undefined
   readonly recentMax?: number | undefined
   /** Default: a member that is alone. */
   readonly member?: { readonly id: string; readonly peers: Peers; readonly founding: Uint8Array | null }
@@ -84,6 +85,7 @@ export function openLocalReplica({
   log = silentLogger,
   isForcedNewCluster,
   recentMax,
+  storeOptions = {},
   member,
 }: LocalReplicaOptions): Promise<RunningReplica> {
   const opened = openLog({
@@ -118,7 +120,7 @@ export function openLocalReplica({
     meter: silentMeter,
     directory: dataDirectory,
     snapshotLimits: fullSnapshotLimits(limits),
-    storeOptions: {},
+    storeOptions,
     entryBytesMax: 8192,
     proposalTimeoutMs: 7000,
     isForcedNewCluster,

@@ -179,3 +179,18 @@ it('a new cluster is forced once, however often the member starts with the optio
   await rm(join(folder, 'a/.forced'))
   expect(idsOf(await openJournal('a', members, forced))).toEqual(['a'])
 })
+
+it('members that all have new URLs find each other, and correct the member list', async () => {
+  const openBoth = async () => {
+    const members = { a: await freeUrl(), b: await freeUrl() }
+    const timing = { heartbeatMs: 20, electionMs: 200 }
+    const [a, b] = await Promise.all([openJournal('a', members, { timing }), openJournal('b', members, { timing })])
+    return { a, b, urls: Object.values(members) }
+  }
+  const before = await openBoth()
+  await before.a.propose('kept')
+  await Promise.all([before.a.close(), before.b.close()])
+  const { b, urls } = await openBoth()
+  await b.catchUp()
+  expect([b.lines, b.members.map(({ url }) => url)]).toEqual([['kept'], urls])
+})

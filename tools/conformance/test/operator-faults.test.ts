@@ -36,6 +36,12 @@ async function createMembers(founderCount: number) {
         await expect.poll(started.said).toContain('listening for client requests')
         return started
       },
+      /** Runs kvctl against this member, and returns its output. */
+      kvctl: async (words: string): Promise<string> => {
+        const kvctl = programs.start(`kvctl --endpoints ${url} --timeout 60s --total-timeout 120s ${words}`)
+        await kvctl.ended
+        return kvctl.said()
+      },
       stop: async () => void (await program?.stop()),
       wipe: () => rmSync(member.directory, { recursive: true }),
       put: (key: string) =>
@@ -121,7 +127,7 @@ it('a member with an older copy of its disk gets no vote after a restart of all,
   // Waits until c has seen the new entries of b, and saved that.
   const seen = (): number =>
     Math.min(
-      ...[...readFileSync(join(c.directory, '.peers'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) =>
+      ...[...readFileSync(join(c.directory, '.peer-logs'), 'utf8').matchAll(/"index":(\d+)/g)].map(([, index]) =>
         Number(index),
       ),
     )
@@ -197,6 +203,20 @@ it('--force-new-cluster is not undone by an uncommitted addition, and works on a
       await member.stop()
     }
   }
+})
+
+it('cluster-health does not call a member healthy when a restored backup answers at its URL', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  const { id } = JSON.parse(await ask(`${c.url}/v2/stats/self`))
+  await c.stop()
+  expect(await c.kvctl(`backup --data-dir ${c.directory} --backup-dir ${c.directory}.backup`)).toBe('')
+  c.wipe()
+  cpSync(`${c.directory}.backup`, c.directory, { recursive: true })
+  await c.start(forced)
+  await expect
+    .poll(() => a.kvctl('cluster-health'))
+    .toMatch(new RegExp(`member ${id} is unhealthy: .* member \\w+ answers there, not this one`))
 })
 
 it('members with new addresses say so while they wait, and find each other by their settings', async () => {

@@ -19,7 +19,7 @@ const saveDelayMs = 5000
  * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore it.
  */
 export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
-  const path = join(directory, '.peers')
+  const path = join(directory, '.peer-logs')
   let timer: NodeJS.Timeout | undefined
   let saving = Promise.resolve()
   const save = (): void => {
