@@ -3,6 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { textOf } from '@cluster/prelude'
+import { decodeSnapshotHead } from '@cluster/replica/formats'
+import { openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { inspectDirectory, restoreSnapshot } from '../src/data-directory.ts'
 import { readEtcdDirectory } from '../src/etcd-directory.ts'
@@ -126,6 +128,17 @@ describe('the data directory of a real etcd', () => {
     expect(shownBy(store)).toEqual(expected)
     expect(store.childrenOf('/2/users')).toEqual(['ann', 'root'])
     expect(store.childrenOf('/0')).toEqual([])
+  })
+
+  it('becomes a log with an incarnation, whose cluster gets one with its first command', async () => {
+    const to = join(folder, 'data')
+    await run(['import', '--data-dir', etcdDirectory(), '--to', to])
+    const { identity, snapshots } = inspectDirectory(to)
+    expect(identity?.extra).toMatch(/^[0-9a-f]{16}$/)
+    const parts: Uint8Array[] = []
+    for (const snapshot of snapshots)
+      for await (const part of openSnapshots({ directory: to }).read(snapshot)) parts.push(part)
+    expect(decodeSnapshotHead(parts[0] ?? new Uint8Array()).incarnation).toBeNull()
   })
 
   it('is written into a store that runs, but for its users, which is said', async () => {

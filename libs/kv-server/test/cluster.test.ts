@@ -296,7 +296,7 @@ describe('three members', () => {
   })
 
   it('restart a snapshot transfer within seconds when a late request has moved the leader past a lost part', async () => {
-    const { network, settle, start, until } = createCluster({ recentMax: 10, storeOptions: { partBytesMax: 256 } })
+    const { network, settle, start, until } = createCluster({ recentMax: 10, storeOptions: { partBytesMax: 512 } })
     const members = await settle(Promise.all(ids.map((id) => start(id))))
     const leader = await until(() => members.find(isLeader))
     const away = await until(() => members.find((member) => member !== leader))

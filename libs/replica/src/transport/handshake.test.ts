@@ -1,0 +1,36 @@
+import { emptyConfiguration } from '@cluster/raft'
+import { expect, it } from 'vitest'
+import { forkIncarnation } from '../incarnation.ts'
+import { checkHandshake, exclusionIn } from './handshake.ts'
+import { PeerLogs } from './peer-logs.ts'
+
+const founded = '1000-ab'
+const view = {
+  ...{ self: 'a', clusterId: 'c1', incarnation: forkIncarnation(founded, 1), configuration: emptyConfiguration },
+  ...{ members: [], removed: ['gone'], rendered: '[]' },
+}
+const logs = new PeerLogs({ b: { incarnation: 'aa', origin: '1', term: 3, index: 40 } })
+
+const check = (from: string, incarnation: string, logState = 'aa 3 40') => {
+  const stream = { 'x-format': '2', 'x-cluster': 'c1', 'x-from': from, 'x-to': 'a', 'x-origin': '2' }
+  return checkHandshake({ ...stream, 'x-incarnation': incarnation, 'x-log-state': logState }, view, logs)
+}
+
+it.each([
+  ['one of its own members', 'b', view.incarnation, undefined],
+  ['a member that it has dropped', 'gone', founded, 410],
+  ['a member that the old cluster has added since', 'x', founded, 412],
+  ['a member of another forced cluster', 'x', forkIncarnation(founded, 2), 412],
+])('a forced cluster answers %s (%s, %s) with the refusal %s', (_, from, incarnation, status) => {
+  expect(check(from, incarnation)?.status).toBe(status)
+})
+
+it.each([
+  ['lacks the entries', { incarnation: 'aa', term: 3, index: 39 }, 'lost-log'],
+  ['is another one', { incarnation: 'bb', term: 3, index: 40 }, 'lost-log'],
+  ['has caught up since the handshake', { incarnation: 'aa', term: 3, index: 40 }, undefined],
+])('a member that is refused for its log, which %s (%j), concludes %s', (_, log, why) => {
+  const refusal = check('b', view.incarnation, 'aa 3 39')
+  expect(refusal?.status).toBe(409)
+  expect(refusal && exclusionIn(refusal, { self: 'b', clusterId: 'c1', isLogEmpty: false, log })).toBe(why)
+})
