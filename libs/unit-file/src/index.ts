@@ -88,7 +88,9 @@ export {
   parseEnvironmentFile,
 } from './values/exec-environment.ts'
 export { type ExecCommand, parseExecLine } from './values/exec-line.ts'
+export { logLevels } from './values/read-choice-value.ts'
 export {
+  exitStatuses,
   parseBoolean,
   parseMode,
   parseNanoseconds,
@@ -97,4 +99,5 @@ export {
   parseSize,
   parseTimeSpan,
   parseUnsigned,
+  signalNames,
 } from './values/scalars.ts'

@@ -2,14 +2,22 @@
  * Resolves the units of an install operation: finds each by name, follows its symlinks and reads its `[Install]`
  * section. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { baseName, parentPath } from '../names/path-text.ts'
 import { expandInstallSpecifiers, type SpecifierContext } from '../names/specifiers.ts'
-import { isLoadableName, isUnitName, parseUnitName, unitNameBytesMax } from '../names/unit-name.ts'
+import {
+  instantiate,
+  isLoadableName,
+  isUnitName,
+  parseUnitName,
+  templateOf,
+  unitNameBytesMax,
+} from '../names/unit-name.ts'
 import { byteLength, compareBytes } from '../syntax/byte-text.ts'
 import { plainWords, quotedRawWords, wordsUntilError } from '../syntax/words.ts'
 import { isIgnoredFile } from '../systemd/drop-ins.ts'
-import { aliasableTypes, instantiate, linkTarget, templateOf } from '../systemd/find-unit.ts'
+import { aliasableTypes, linkTarget } from '../systemd/find-unit.ts'
 import { type ParseAbort, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
 import { isMask, type UnitTree } from '../systemd/unit-tree.ts'

@@ -2,13 +2,21 @@
  * Simulates `systemctl enable`, `link`, `mask` and `is-enabled` on an in-memory file tree. Nothing is written; the
  * functions return the symlinks to create. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { baseName, isPathLength, parentPath, simplifyPath } from '../names/path-text.ts'
 import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
-import { isLoadableName, mangleRemarks, mangleUnitName, parseUnitName } from '../names/unit-name.ts'
+import {
+  instantiate,
+  isLoadableName,
+  mangleRemarks,
+  mangleUnitName,
+  parseUnitName,
+  templateOf,
+} from '../names/unit-name.ts'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
 import { isCompatibleLink, isIgnoredFile } from '../systemd/drop-ins.ts'
-import { aliasRefusal, instantiate, templateOf } from '../systemd/find-unit.ts'
+import { aliasRefusal } from '../systemd/find-unit.ts'
 import { loadUnit } from '../systemd/load-unit.ts'
 import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-path.ts'
 import type { UnitTree } from '../systemd/unit-tree.ts'

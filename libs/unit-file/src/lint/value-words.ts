@@ -2,12 +2,13 @@
 
 import type { OptionType } from '../syntax/known-options.ts'
 import { wordList } from '../syntax/words.ts'
-import { enumerationWords } from '../values/read-choice-value.ts'
+import { enumerationWords, logLevels } from '../values/read-choice-value.ts'
+import { inputTypes, outputTypes } from '../values/read-process-value.ts'
 
 const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
-  'log level': wordList('emerg alert crit err warning notice info debug'),
-  output: wordList('inherit null tty journal kmsg journal+console kmsg+console socket'),
-  input: wordList('null tty tty-force tty-fail socket data'),
+  'log level': logLevels,
+  output: outputTypes,
+  input: inputTypes,
 }
 
 /** The allowed values of a key that has a small fixed set; otherwise undefined. */

@@ -200,3 +200,17 @@ function escapeForbidden(text: string, allowed: RegExp): string {
     return allowed.test(byte) ? byte : hexEscape(byte.charCodeAt(0))
   }).join('')
 }
+
+/** Instantiates a template's name; undefined if `template` is not a template or the result is too long. */
+export function instantiate(template: string, instance: string): UnitName | undefined {
+  const parts = parseUnitName(template)
+  if (!parts.ok || parts.value.kind !== 'template') return undefined
+  const name = instanceName(parts.value, instance)
+  return name.ok ? name.value : undefined
+}
+
+/** The template of an instance's or a template's name. */
+export function templateOf(name: string): UnitName | undefined {
+  const parts = parseUnitName(name)
+  return parts.ok ? templateName(parts.value) : undefined
+}

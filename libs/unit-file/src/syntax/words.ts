@@ -34,8 +34,10 @@ export const plainRawWords: WordSyntax = { quotes: 'text', escapes: 'kept' }
 /** The syntax for splitting the value of a `$NAME` variable in a command. */
 export const variableWords: WordSyntax = { quotes: 'undone', escapes: 'dropped', openQuote: 'allow' }
 
-/** The syntax of colon-separated fields, as in image and directory options. A backslash escapes a colon. */
-export const colonParts: WordSyntax = { quotes: 'text', escapes: 'c', separators: ':' }
+/** The syntax of colon-separated fields with C escapes, as in image and directory options. */
+export const escapedColonFields: WordSyntax = { quotes: 'text', escapes: 'c', separators: ':' }
+/** The syntax of the colon-separated fields of `ExecSearchPath=` and of credentials. */
+export const colonFields: WordSyntax = { ...plainWords, separators: ':' }
 
 /** A word, and in `rest` the offset at which parsing continues (the text's length at the end). */
 export type Word = { readonly word: string; readonly rest: number }
@@ -45,6 +47,9 @@ export type WordError = { readonly kind: 'open-quote' | 'trailing-backslash' | '
 
 /** Splits a white-space-separated list, for tables written as one string. */
 export const wordList = (text: string): readonly string[] => text.split(/\s+/).filter((word) => word !== '')
+
+/** The words of a table that is written as one string, as a set. */
+export const wordSet = (text: string): ReadonlySet<string> => new Set(wordList(text))
 
 const blanks = ' \t\n\r'
 

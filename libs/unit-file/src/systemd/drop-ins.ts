@@ -1,10 +1,9 @@
 /** Which drop-ins and `.wants/` links belong to a unit, and in which order? docs/rules/unit-files.md §7.3, §7.4. */
 
 import { baseName } from '../names/path-text.ts'
-import { parseUnitName, unitTypes } from '../names/unit-name.ts'
+import { instantiate, parseUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
-import { instantiate, templateOf } from './find-unit.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
 

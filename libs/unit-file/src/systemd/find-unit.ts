@@ -1,8 +1,9 @@
 /**
  * Which file is a unit's main file, and which names does the unit go by? docs/rules/unit-files.md §5 (aliases), §7.2.
  */
+
 import { baseName } from '../names/path-text.ts'
-import { instanceName, parseUnitName, templateName, type UnitName, type UnitNameParts } from '../names/unit-name.ts'
+import { instantiate, parseUnitName, templateOf, type UnitNameParts } from '../names/unit-name.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
@@ -178,18 +179,4 @@ function withInstanceOf(file: string, name: string): string | undefined {
   const unit = parseUnitName(name)
   if (!unit.ok || unit.value.kind !== 'instance' || templateOf(file) !== file) return file
   return instantiate(file, unit.value.instance)
-}
-
-/** Instantiates a template's name; undefined if `template` is not a template or the result is too long. */
-export function instantiate(template: string, instance: string): UnitName | undefined {
-  const parts = parseUnitName(template)
-  if (!parts.ok || parts.value.kind !== 'template') return undefined
-  const name = instanceName(parts.value, instance)
-  return name.ok ? name.value : undefined
-}
-
-/** The template of an instance's or a template's name. */
-export function templateOf(name: string): UnitName | undefined {
-  const parts = parseUnitName(name)
-  return parts.ok ? templateName(parts.value) : undefined
 }

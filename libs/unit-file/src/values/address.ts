@@ -1,6 +1,8 @@
 /** Network addresses, ports and interface names, as systemd 252 takes them from unit files. */
+
 import { byteLength } from '../syntax/byte-text.ts'
-import { parseInteger } from './scalars.ts'
+import { wordSet } from '../syntax/words.ts'
+import { parseInteger, parseUnsigned } from './scalars.ts'
 
 /** Whether a text is an IPv4 address: four numbers without leading zeros. */
 const isIpv4 = (text: string): boolean =>
@@ -27,48 +29,39 @@ export function isAddressPrefix(text: string): boolean {
   return bits !== undefined && (length === undefined || parseInteger(length, { min: 0, max: bits }).ok)
 }
 
-const isPort = (text: string): boolean => parseInteger(text, { min: 1, max: 65_535 }).ok
+const parsePort = (text: string) => parseInteger(text, { min: 1, max: 65_535 })
 
 /** Whether a text is a port or a range of ports. */
 export function isPortRange(text: string): boolean {
   const [first = '', last = first, ...more] = text.split('-')
-  if (more.length > 0 || !isPort(first) || !isPort(last)) return false
-  const number = (port: string): number => {
-    const parsed = parseInteger(port, { min: 1, max: 65_535 })
-    return parsed.ok ? parsed.value : 0
-  }
-  return number(first) <= number(last)
+  const [low, high] = [parsePort(first), parsePort(last)]
+  return more.length === 0 && low.ok && high.ok && low.value <= high.value
 }
 
 /** The length limit of a Unix socket path or abstract name (`sun_path`). */
 const unixNameBytesMax = 107
 
-export type ListenAddress = 'unix' | 'vsock' | 'internet'
-
 /** The kind of an address to listen on: path, `@name`, `vsock:CID:PORT`, `PORT`, `v4:PORT`, `[v6]:PORT`. */
-export function listenAddressKind(text: string): ListenAddress | undefined {
+export function listenAddressKind(text: string): 'unix' | 'vsock' | 'internet' | undefined {
   if (/^[/@]/.test(text)) return text.length > 1 && byteLength(text) <= unixNameBytesMax ? 'unix' : undefined
   if (text.startsWith('vsock:')) {
     const [, cid = '', port = '', ...more] = text.split(':')
-    const unsigned = (number: string): boolean => parseInteger(number, { min: 0, max: 4_294_967_295 }).ok
-    return more.length === 0 && (cid === '' || unsigned(cid)) && unsigned(port) ? 'vsock' : undefined
+    return more.length === 0 && (cid === '' || parseUnsigned(cid).ok) && parseUnsigned(port).ok ? 'vsock' : undefined
   }
-  if (isPort(text)) return 'internet'
+  if (parsePort(text).ok) return 'internet'
   const [, v6, v4, port = ''] = /^(?:\[([^\]]*)\]|([^:]*)):(.*)$/s.exec(text) ?? []
   const isAddress = v6 === undefined ? isIpv4(v4 ?? '') : isIpv6(v6)
-  return isAddress && isPort(port) ? 'internet' : undefined
+  return isAddress && parsePort(port).ok ? 'internet' : undefined
 }
 
-const netlinkFamilies = new Set(
-  `route firewall inet-diag nflog xfrm selinux iscsi audit fib-lookup connector netfilter ip6-fw dnrtmsg kobject-uevent
-   generic scsitransport ecryptfs rdma`.split(/\s+/),
-)
+const netlinkFamilies = wordSet(`route firewall inet-diag nflog xfrm selinux iscsi audit fib-lookup connector netfilter
+  ip6-fw dnrtmsg kobject-uevent generic scsitransport ecryptfs rdma`)
 
 /** Whether a text is a netlink family, with or without a group. */
 export function isNetlinkAddress(text: string): boolean {
   const [, family = '', group = ''] = /^[ \t\n\r]*([^ \t\n\r]+)[ \t\n\r]*(.*)$/s.exec(text) ?? []
   const isFamily = netlinkFamilies.has(family) || parseInteger(family, { min: 0, max: 2_147_483_647 }).ok
-  return isFamily && (group === '' || parseInteger(group, { min: 0, max: 4_294_967_295 }).ok)
+  return isFamily && (group === '' || parseUnsigned(group).ok)
 }
 
 /** Whether the kernel could have an interface of this name. */

@@ -1,9 +1,8 @@
 /** Validates the calendar expressions of `OnCalendar=` as systemd 252 does. Rules: docs/rules/unit-files.md §3.2. */
+import { wordList, wordSet } from '../syntax/words.ts'
 
-const shorthands = new Set(
-  `minutely hourly daily monthly weekly yearly annually anually quarterly biannually bi-annually semiannually
-   semi-annually`.split(/\s+/),
-)
+const shorthands = wordSet(`minutely hourly daily monthly weekly yearly annually anually quarterly biannually
+  bi-annually semiannually semi-annually`)
 
 const weekdays = 'mon monday tue tuesday wed wednesday thu thursday fri friday sat saturday sun sunday'.split(' ')
 
@@ -18,7 +17,7 @@ const seconds: Bounds = { min: 0, max: 60 }
 /** Whether a text is a calendar expression: `[weekdays] [date] [time] [zone]`, a shorthand word, or `@seconds`. */
 export function isCalendarExpression(text: string): boolean {
   if (/^@\d+$/.test(text)) return true
-  const parts = text.split(/\s+/).filter((part) => part !== '')
+  const parts = [...wordList(text)]
   if (parts.length > 1 && isTimeZone(parts.at(-1) ?? '')) parts.pop()
   if (parts.length === 1 && shorthands.has(parts[0]?.toLowerCase() ?? '')) return true
   const given = parts.length

@@ -60,32 +60,11 @@ export function expandArguments(argv: readonly string[], environment: Environmen
   })
 }
 
-function expandBraces(word: string, environment: Environment): string {
-  let result = ''
-  let copied = 0
-  for (let index = 0; index < word.length; index += 1) {
-    if (word[index] !== '$') continue
-    const next = word[index + 1]
-    if (next === '$') {
-      result += word.slice(copied, index + 1)
-      copied = index + 2
-      index += 1
-    } else if (next === '{') {
-      // `${NAME:…}` is not supported in commands, so the text stays and scanning continues at the colon.
-      const end = word.slice(index).search(/[}:]/)
-      if (end === -1) break
-      if (word[index + end] === '}') {
-        result += word.slice(copied, index) + (environment.get(word.slice(index + 2, index + end)) ?? '')
-        copied = index + end + 1
-      }
-      index += end
-    } else {
-      // The character after a lone `$` cannot start a variable.
-      index += 1
-    }
-  }
-  return result + word.slice(copied)
-}
+/** `${NAME:…}` is not supported in commands and stays, as does an unclosed `${`. */
+const expandBraces = (word: string, environment: Environment): string =>
+  word.replace(/\$\$|\$\{([^}:]*)([}:]?)/g, (found, name: string, end?: string) =>
+    found === '$$' ? '$' : end === '}' ? (environment.get(name) ?? '') : found,
+  )
 
 /** The variables of an environment file. No variables or specifiers are expanded in it. */
 export function parseEnvironmentFile(file: string | Uint8Array): EnvironmentFile {

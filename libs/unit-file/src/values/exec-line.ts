@@ -1,9 +1,10 @@
 /** Command lines (`ExecStart=` and relatives) as systemd 252 reads them. Rules: docs/rules/unit-files.md §4.1. */
+
 import type { Result } from '@cluster/prelude'
-import { simplifyPath } from '../names/path-text.ts'
-import { byteLength } from '../syntax/byte-text.ts'
+import { isPathLength, simplifyPath } from '../names/path-text.ts'
 import { escapedWords, firstWord, relaxedWords, skipSeparators, type Word } from '../syntax/words.ts'
 import type { ValueFault, ValueFinding } from './unit-message.ts'
+import { error, warning } from './value-parser.ts'
 
 /** The flags of a command's prefixes, in the order in which D-Bus lists them. */
 export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient' | 'no-env-expand'
@@ -29,7 +30,6 @@ export type ExecLine = {
 /** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
 export type ExpandWord = (word: string) => Result<string, { readonly message: string }>
 
-type Reading = { readonly commands: ExecCommand[]; readonly findings: ValueFinding[] }
 type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolean; readonly path: string }
 
 /**
@@ -38,30 +38,25 @@ type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolea
  * @param expand called once for each word, after quotes and escapes are undone; a word never splits again
  */
 export function parseExecLine(value: string, expand: ExpandWord): ExecLine {
-  const reading: Reading = { commands: [], findings: [] }
-  let rest = value
-  for (;;) {
-    const outcome = readCommand(rest, expand, reading)
-    if (outcome.kind === 'fatal') return { ...reading, fatal: true }
-    if (outcome.kind === 'end') return { ...reading, fatal: false }
-    rest = outcome.rest
-  }
+  const parsed: Parsed = { commands: [], findings: [], fatal: false }
+  for (let rest: string | undefined = value; rest !== undefined; ) rest = readCommand(rest, expand, parsed)
+  return parsed
 }
 
-type Outcome = { readonly kind: 'end' } | { readonly kind: 'fatal' } | { readonly kind: 'more'; readonly rest: string }
-const ended: Outcome = { kind: 'end' }
+type Parsed = { readonly commands: ExecCommand[]; readonly findings: ValueFinding[]; fatal: boolean }
 
-function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcome {
-  const first = nextWord(line, 0, line, reading)
+/** Adds the first command of a line to `parsed`. Returns the text after its `;`, if parsing continues. */
+function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string | undefined {
+  const first = nextWord(line, 0, parsed)
   // If the first word cannot be parsed, systemd ignores the line but still loads the unit.
-  if (first === undefined || first === 'unreadable') return ended
-  if (first.word === ';') return { kind: 'more', rest: line.slice(first.rest) }
+  if (first === undefined || first === 'unreadable') return undefined
+  if (first.word === ';') return line.slice(first.rest)
   const { flags, ownArgv0, path: written } = readPrefixes(first.word)
   const tolerated = flags.includes('ignore-failure')
-  const complain = (complaint: string, detail: string, kind: ValueFault = 'bad-program'): Outcome => {
+  const complain = (complaint: string, detail: string, kind: ValueFault = 'bad-program'): undefined => {
     const text = `${complaint}${tolerated ? ', ignoring' : ''}: ${detail}`
-    reading.findings.push({ kind, priority: tolerated ? 'warning' : 'error', text })
-    return tolerated ? ended : { kind: 'fatal' }
+    parsed.findings.push({ kind, priority: tolerated ? 'warning' : 'error', text })
+    parsed.fatal = !tolerated
   }
 
   const expanded = expand(written)
@@ -72,7 +67,7 @@ function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcom
   if (path === '') return complain('Empty path in command line', `'${line}'`)
   if (/[\0-\x1f"'\\\x7f]/.test(path)) return complain('Executable name contains special characters', path)
   if (path.endsWith('/')) return complain('Executable path specifies a directory', path)
-  if (!(path.startsWith('/') ? isPath(path) : isFileName(path))) {
+  if (!isPathLength(path) || (!path.startsWith('/') && /^\.\.?$|\//.test(path))) {
     return complain('Neither a valid executable name nor an absolute path', path)
   }
 
@@ -83,16 +78,17 @@ function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcom
     const separator = separatorAt(line, index)
     if (separator !== undefined) {
       index = skipSeparators(line, index + separator.length)
-      if (separator === ';') {
-        more = true
-        break
-      }
+      more = separator === ';'
+      if (more) break
       argv.push(';')
       continue
     }
-    const next = nextWord(line, index, line, reading)
+    const next = nextWord(line, index, parsed)
     if (next === undefined) break
-    if (next === 'unreadable') return tolerated ? ended : { kind: 'fatal' }
+    if (next === 'unreadable') {
+      parsed.fatal = !tolerated
+      return undefined
+    }
     const word = expand(next.word)
     if (!word.ok) {
       return complain(`Failed to resolve unit specifiers in ${next.word}`, word.error.message, 'bad-specifier')
@@ -101,25 +97,20 @@ function readCommand(line: string, expand: ExpandWord, reading: Reading): Outcom
     index = next.rest
   }
   if (argv.length === 0) return complain('Empty executable name or zeroeth argument', line)
-  reading.commands.push({ path: simplifyPath(path), argv, flags })
-  return more ? { kind: 'more', rest: line.slice(index) } : ended
+  parsed.commands.push({ path: simplifyPath(path), argv, flags })
+  return more ? line.slice(index) : undefined
 }
 
 /** A word with C escapes undone; one that has unknown escapes is kept with a warning. */
-function nextWord(line: string, start: number, shown: string, reading: Reading): Word | undefined | 'unreadable' {
+function nextWord(line: string, start: number, { findings }: Parsed): Word | undefined | 'unreadable' {
   const strict = firstWord(line, start, escapedWords)
   if (strict.ok) return strict.value
   const relaxed = firstWord(line, start, relaxedWords)
   if (!relaxed.ok) {
-    reading.findings.push({ kind: 'bad-syntax', priority: 'error', text: `Unbalanced quoting, ignoring: "${shown}"` })
+    findings.push(error(`Unbalanced quoting, ignoring: "${line}"`, 'bad-syntax'))
     return 'unreadable'
   }
-  const word = relaxed.value?.word ?? ''
-  reading.findings.push({
-    kind: 'unknown-escape',
-    priority: 'warning',
-    text: `Ignoring unknown escape sequences: "${word}"`,
-  })
+  findings.push(warning(`Ignoring unknown escape sequences: "${relaxed.value?.word ?? ''}"`, 'unknown-escape'))
   return relaxed.value
 }
 
@@ -153,12 +144,3 @@ function readPrefixes(word: string): Prefixes {
 }
 
 const flagOrder: readonly ExecFlag[] = ['ignore-failure', 'privileged', 'no-setuid', 'ambient', 'no-env-expand']
-
-const nameBytesMax = 255
-const pathBytesMax = 4096
-
-const isFileName = (name: string): boolean =>
-  name !== '' && name !== '.' && name !== '..' && !name.includes('/') && byteLength(name) <= nameBytesMax
-
-const isPath = (path: string): boolean =>
-  byteLength(path) < pathBytesMax && path.split('/').every((part) => byteLength(part) <= nameBytesMax)

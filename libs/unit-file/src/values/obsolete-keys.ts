@@ -1,6 +1,7 @@
 /** systemd 252's messages for keys that are obsolete, or unsupported for a unit type, regardless of their value. */
+
 import type { ValueFinding } from './unit-message.ts'
-import { warning } from './value-reading.ts'
+import { warning } from './value-parser.ts'
 
 /** The keys that systemd reports as obsolete, each with its replacement. */
 const obsoleteKeys: Readonly<Record<string, string>> = {

@@ -1,27 +1,20 @@
 /** Parsers for booleans, enumerations and sets of names, as in systemd 252 and with its messages. */
 
-import { plainWords, quotedWords, wordsUntilError } from '../syntax/words.ts'
+import { plainWords, quotedWords, wordList, wordSet, wordsUntilError } from '../syntax/words.ts'
 import { parseBoolean, parseInteger } from './scalars.ts'
 import {
   accepted,
+  eachWord,
   error,
   ignored,
-  invalidSyntax,
-  type Reader,
-  type Readers,
-  readWords,
   refused,
   singleValue,
+  type TextOrFinding,
+  trailingGarbage,
+  type ValueParser,
+  type ValueParsers,
   warning,
-} from './value-reading.ts'
-
-/** Yes or no; a bad `DynamicUser=` refuses the unit. */
-const boolean: Reader = ({ key, value }) => {
-  if (parseBoolean(value) !== undefined) return accepted(value)
-  // Fatal, because ignoring the value would run the service as root.
-  if (key === 'DynamicUser') return refused(error(`Failed to parse boolean value: ${value}`))
-  return ignored(`Failed to parse boolean value, ignoring: ${value}`)
-}
+} from './value-parser.ts'
 
 const emergencyActions = `none reboot reboot-force reboot-immediate poweroff poweroff-force poweroff-immediate exit
   exit-force`
@@ -81,7 +74,7 @@ const booleanEnumerations = new Set(['BindIPv6Only', 'Timestamping'])
 export const enumerationWords = (key: string): readonly string[] | undefined => enumerations[key]?.[1].split(/\s+/)
 
 /** One of the words that the key takes. */
-const enumeration: Reader = ({ key, value, option }) => {
+const enumeration: ValueParser = ({ key, value, option }) => {
   const known = enumerations[key]
   if (known === undefined) return accepted(value)
   const [complaint, words] = known
@@ -100,113 +93,77 @@ const enumeration: Reader = ({ key, value, option }) => {
   return { values: [value], findings: [advice] }
 }
 
-const logLevels = new Set(['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'])
+/** The syslog levels, in the order of their numbers. */
+export const logLevels = wordList('emerg alert crit err warning notice info debug')
 
-/** A syslog level by name or number. */
-const logLevel: Reader = singleValue(
-  'Failed to parse log level',
-  (value) => logLevels.has(value) || parseInteger(value, { min: 0, max: 7 }).ok,
-)
+const logFacilities = wordList(`kern user mail daemon auth syslog lpr news uucp cron authpriv ftp local0 local1 local2
+  local3 local4 local5 local6 local7`)
 
-const logFacilities = new Set(
-  `kern user mail daemon auth syslog lpr news uucp cron authpriv ftp local0 local1 local2 local3 local4 local5 local6
-   local7`.split(/\s+/),
-)
+const typesOfService = wordList('low-delay throughput reliability low-cost')
 
-/** A syslog facility by name or number. */
-const logFacility: Reader = singleValue(
-  'Failed to parse log facility',
-  (value) => logFacilities.has(value) || parseInteger(value, { min: 0, max: 127 }).ok,
-)
+/** Builds a parser for one of the names, or a number from 0 to `max`. */
+const nameOrNumber = (complaint: string, names: readonly string[], max: number): ValueParser =>
+  singleValue(complaint, (value) => names.includes(value) || parseInteger(value, { min: 0, max }).ok)
 
-/** An IP type of service (`IPTOS=`) by name or number. */
-const typeOfService: Reader = ({ value }) =>
-  /^(?:low-delay|throughput|reliability|low-cost)$/.test(value) || parseInteger(value, { min: 0, max: 255 }).ok
-    ? accepted(value)
-    : ignored(`Failed to parse IP TOS value, ignoring: ${value}`)
-
-/** Capability names. systemd silently ignores unknown names and unclosed quotes. */
-const capabilities: Reader = ({ value }) => ({ values: wordsUntilError(value, quotedWords).words, findings: [] })
-
-const addressFamilies = new Set(
-  `UNSPEC UNIX LOCAL INET AX25 IPX APPLETALK NETROM BRIDGE ATMPVC X25 INET6 ROSE DECnet NETBEUI SECURITY KEY NETLINK ROUTE
-   PACKET ASH ECONET ATMSVC RDS SNA IRDA PPPOX WANPIPE LLC IB MPLS CAN TIPC BLUETOOTH IUCV RXRPC ISDN PHONET IEEE802154
-   CAIF ALG NFC VSOCK KCM QIPCRTR SMC XDP MCTP`.split(/\s+/),
-)
+const addressFamilies = wordSet(`UNSPEC UNIX LOCAL INET AX25 IPX APPLETALK NETROM BRIDGE ATMPVC X25 INET6 ROSE DECnet
+  NETBEUI SECURITY KEY NETLINK ROUTE PACKET ASH ECONET ATMSVC RDS SNA IRDA PPPOX WANPIPE LLC IB MPLS CAN TIPC BLUETOOTH
+  IUCV RXRPC ISDN PHONET IEEE802154 CAIF ALG NFC VSOCK KCM QIPCRTR SMC XDP MCTP`)
 
 const isAddressFamily = (word: string): boolean =>
   word === '' || word === 'none' || (word.startsWith('AF_') && addressFamilies.has(word.slice('AF_'.length)))
 
-/** Address families, `none`, or a list of what is not allowed. */
-const addressFamilyNames: Reader = (input) =>
-  readWords(input, quotedWords, invalidSyntax, (word) =>
-    isAddressFamily(word.replace(/^~/, '')) ? word : warning(`Failed to parse address family, ignoring: ${word}`),
-  )
+const architecture =
+  /^(?:native|x86|x86-64|x32|arm|arm64|mips\S*|ppc\S*|s390x?|riscv64|parisc\S*|alpha|sparc\S*|ia64|loongarch64)$/
 
-/** Architectures of system calls. */
-const architectures: Reader = (input) =>
-  readWords(input, quotedWords, invalidSyntax, (word) =>
-    /^(?:native|x86|x86-64|x32|arm|arm64|mips\S*|ppc\S*|s390x?|riscv64|parisc\S*|alpha|sparc\S*|ia64|loongarch64)$/.test(
-      word,
-    )
-      ? word
-      : warning(`Failed to parse system call architecture "${word}", ignoring: Invalid argument`),
-  )
+const controllers = wordSet(`cpu cpuacct cpuset io blkio memory devices pids bpf-firewall bpf-devices bpf-foreign
+  bpf-socket-bind bpf-restrict-network-interfaces`)
 
-const controllers = new Set(
-  `cpu cpuacct cpuset io blkio memory devices pids bpf-firewall bpf-devices bpf-foreign bpf-socket-bind
-   bpf-restrict-network-interfaces`.split(/\s+/),
+const delegatedControllers = eachWord(quotedWords, (word) =>
+  controllers.has(word) ? word : warning(`Invalid controller name '${word}', ignoring`),
 )
 
-/** `Delegate=`: a boolean or a list of cgroup controllers. */
-const delegation: Reader = (input) => {
-  const { section, key, value } = input
-  if (section !== 'Service' && section !== 'Scope') {
-    return ignored(`${key}= setting not supported for this unit type, ignoring.`)
-  }
-  if (value === '' || parseBoolean(value) !== undefined) return accepted(value === '' ? 'yes' : value)
-  return readWords(input, quotedWords, invalidSyntax, (word) =>
-    controllers.has(word) ? word : warning(`Invalid controller name '${word}', ignoring`),
-  )
+const fileSystemGroups = wordSet(`@basic-api @anonymous @application @auxiliary-api @common-block @historical-block
+  @known @network @privileged-api @security @temporary`)
+
+function checkFileSystem(word: string): TextOrFinding {
+  const isKnown = !/^~?@/.test(word) || fileSystemGroups.has(word.replace(/^~/, ''))
+  return isKnown ? word : warning(`bpf-lsm: Unknown filesystem group, ignoring: ${word}`)
 }
-
-/** A list of cgroup controllers. */
-const controllerNames: Reader = ({ value }) => {
-  // Unknown names are ignored as long as one is known.
-  const names = wordsUntilError(value, plainWords).words.filter((name) => controllers.has(name))
-  return names.length > 0 ? { values: names, findings: [] } : ignored(`Invalid cgroup string: ${value}, ignoring`)
-}
-
-const fileSystemGroups = new Set(
-  `@basic-api @anonymous @application @auxiliary-api @common-block @historical-block @known @network @privileged-api
-   @security @temporary`.split(/\s+/),
-)
-
-/** File systems and groups of them. */
-const fileSystems: Reader = (input) =>
-  readWords(
-    input,
-    quotedWords,
-    (value) => `Trailing garbage in ${input.key}, ignoring: ${value}`,
-    (word) =>
-      !word.replace(/^~/, '').startsWith('@') || fileSystemGroups.has(word.replace(/^~/, ''))
-        ? word
-        : warning(`bpf-lsm: Unknown filesystem group, ignoring: ${word}`),
-  )
 
 /** The parsers by option type. */
-export const choiceReaders: Readers = {
-  boolean,
+export const choiceParsers: ValueParsers = {
+  boolean: ({ key, value }) => {
+    if (parseBoolean(value) !== undefined) return accepted(value)
+    // Fatal, because ignoring the value would run the service as root.
+    if (key === 'DynamicUser') return refused(error(`Failed to parse boolean value: ${value}`))
+    return ignored(`Failed to parse boolean value, ignoring: ${value}`)
+  },
   enum: enumeration,
   'boolean or enum': enumeration,
   'boolean or restart': enumeration,
-  'log level': logLevel,
-  'log facility': logFacility,
-  capabilities,
-  'address families': addressFamilyNames,
-  architectures,
-  'boolean or controllers': delegation,
-  controllers: controllerNames,
-  'file systems': fileSystems,
-  'integer or enum': typeOfService,
+  'log level': nameOrNumber('Failed to parse log level', logLevels, 7),
+  'log facility': nameOrNumber('Failed to parse log facility', logFacilities, 127),
+  'integer or enum': nameOrNumber('Failed to parse IP TOS value', typesOfService, 255),
+  // systemd silently ignores unknown capabilities and unclosed quotes.
+  capabilities: ({ value }) => ({ values: wordsUntilError(value, quotedWords).words, findings: [] }),
+  'address families': eachWord(quotedWords, (word) =>
+    isAddressFamily(word.replace(/^~/, '')) ? word : warning(`Failed to parse address family, ignoring: ${word}`),
+  ),
+  architectures: eachWord(quotedWords, (word) => {
+    if (architecture.test(word)) return word
+    return warning(`Failed to parse system call architecture "${word}", ignoring: Invalid argument`)
+  }),
+  'boolean or controllers': (input) => {
+    const { section, key, value } = input
+    if (section !== 'Service' && section !== 'Scope') {
+      return ignored(`${key}= setting not supported for this unit type, ignoring.`)
+    }
+    return value === '' || parseBoolean(value) !== undefined ? accepted(value || 'yes') : delegatedControllers(input)
+  },
+  controllers: ({ value }) => {
+    // Unknown names are ignored as long as one is known.
+    const names = wordsUntilError(value, plainWords).words.filter((name) => controllers.has(name))
+    return names.length > 0 ? { values: names, findings: [] } : ignored(`Invalid cgroup string: ${value}, ignoring`)
+  },
+  'file systems': eachWord(quotedWords, checkFileSystem, trailingGarbage),
 }

@@ -1,143 +1,103 @@
 /** Parsers for dependencies, unit references and conditions, as in systemd 252 and with its messages. */
+
 import { err } from '@cluster/prelude'
-import { isUnitName, parseUnitName } from '../names/unit-name.ts'
+import { instantiate, parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { plainRawWords, plainWords } from '../syntax/words.ts'
 import type { ExpandWord } from './exec-line.ts'
-import { resetFindings } from './obsolete-keys.ts'
-import type { ValueFinding } from './unit-message.ts'
 import {
   accepted,
+  acceptOrIgnore,
+  checkAbsolutePath,
+  eachWord,
+  expandPath,
   ignored,
-  invalidSyntax,
   type ParsedValue,
-  type Reader,
-  type Readers,
-  readPath,
-  readWords,
   specifierFinding,
+  type TextOrFinding,
   type ValueInput,
+  type ValueParser,
+  type ValueParsers,
   warning,
-} from './value-reading.ts'
+} from './value-parser.ts'
 
-/** Units that this one depends on; templates are filled in with its instance. */
-const dependencies: Reader = (input) => {
-  const { key, unitName } = input
-  const reading = readWords(
-    { ...input, expand: inNames(input.expand) },
-    plainRawWords,
-    invalidSyntax,
-    (word) => resolveDependency(unitName, word) ?? dependencyFailure(word),
-  )
-  return { ...reading, findings: [...resetFindings(key), ...reading.findings] }
-}
-
-/** A dependency, with a template filled in for this unit. */
+/** The name of a dependency, with a template filled in for this unit; undefined if it is invalid. */
 function resolveDependency(unitName: string, name: string): string | undefined {
   const parts = parseUnitName(name)
   if (!parts.ok) return undefined
   if (parts.value.kind !== 'template') return name
   const own = parseUnitName(unitName)
-  if (!own.ok) return undefined
-  const filled = `${parts.value.prefix}@${own.value.instance === '' ? own.value.prefix : own.value.instance}.${parts.value.type}`
-  return isUnitName(filled) ? filled : undefined
+  return own.ok ? instantiate(name, own.value.instance || own.value.prefix) : undefined
 }
 
-const dependencyFailure = (name: string): ValueFinding =>
-  warning(`Failed to add dependency on ${name}, ignoring: Invalid argument`)
+const checkDependency = (name: string, { unitName }: ValueInput): TextOrFinding =>
+  resolveDependency(unitName, name) ?? warning(`Failed to add dependency on ${name}, ignoring: Invalid argument`)
 
-/** The slice that the unit is in. */
-const sliceName: Reader = (input) =>
-  expandName(input, (name) => {
-    const reason = isTemplate(name) ? 'is missing the instance name' : isUnitName(name) ? undefined : 'is not valid'
-    if (reason !== undefined) {
-      return ignored(`Failed to load slice unit ${name}, ignoring: Unit name ${name} ${reason}.`)
-    }
-    // A slice's parent follows from its name and cannot be set.
-    if (name.endsWith('.slice') && input.section !== 'Slice') return accepted(name)
-    return ignored(`Failed to assign slice ${name} to unit ${input.unitName}, ignoring: Invalid argument`)
-  })
+const checkSocket = (name: string, input: ValueInput): TextOrFinding =>
+  name.endsWith('.socket') ? checkDependency(name, input) : warning(`Unit must be of type socket, ignoring: ${name}`)
 
-/** The sockets of a service. */
-const socketNames: Reader = (input) =>
-  readWords(
-    { ...input, expand: inNames(input.expand) },
-    plainWords,
-    (value) => `Trailing garbage in sockets, ignoring: ${value}`,
-    (word) => {
-      if (!word.endsWith('.socket')) return warning(`Unit must be of type socket, ignoring: ${word}`)
-      return resolveDependency(input.unitName, word) ?? dependencyFailure(word)
-    },
-  )
-
-/** The service that a socket starts. */
-const serviceName: Reader = (input) =>
-  expandName(input, (name) => {
-    if (!name.endsWith('.service')) return ignored(`Unit must be of type service, ignoring: ${input.value}`)
-    const reason = isTemplate(name) ? 'is missing the instance name' : isUnitName(name) ? undefined : 'is not valid'
-    if (reason === undefined) return accepted(name)
-    return ignored(`Failed to load unit ${name}, ignoring: Unit name ${name} ${reason}.`)
-  })
-
-/** The unit that a timer, path or automount starts: one, and not itself. */
-const triggeredUnit: Reader = (input) => {
-  if (input.isSet) return ignored(`Multiple units to trigger specified, ignoring: ${input.value}`)
-  return expandName(input, (name) => {
-    if (!unitSuffix.test(name)) return ignored(`Unit type not valid, ignoring: ${input.value}`)
-    if (name === input.unitName) return ignored(`Units cannot trigger themselves, ignoring: ${input.value}`)
-    const unit = resolveDependency(input.unitName, name)
-    return unit === undefined ? ignored(`Failed to add trigger on ${name}, ignoring: Invalid argument`) : accepted(unit)
-  })
-}
-
-const unitSuffix = /^[^/]+\.(?:service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$/
-
-const isTemplate = (name: string): boolean => {
+/** The result for a name that systemd cannot load; undefined for any other name. */
+function unloadable(noun: string, name: string): ParsedValue | undefined {
   const parts = parseUnitName(name)
-  return parts.ok && parts.value.kind === 'template'
+  if (parts.ok && parts.value.kind !== 'template') return undefined
+  const reason = parts.ok ? 'is missing the instance name' : 'is not valid'
+  return ignored(`Failed to load ${noun} ${name}, ignoring: Unit name ${name} ${reason}.`)
 }
 
 /** Matches specifiers that are not allowed in unit names, mostly those that expand to paths. */
 const pathSpecifiers = /^(?:[^%]|%[^IJPfhtsSCLETVdcrRyY])*%[IJPfhtsSCLETVdcrRyY]/
 
-const inNames =
-  (expand: ExpandWord): ExpandWord =>
-  (name) =>
-    pathSpecifiers.test(name) ? err({ message: 'Invalid slot' }) : expand(name)
+const expandName = ({ expand }: ValueInput, name: string): ReturnType<ExpandWord> =>
+  pathSpecifiers.test(name) ? err({ message: 'Invalid slot' }) : expand(name)
 
-function expandName(input: ValueInput, read: (name: string) => ParsedValue): ParsedValue {
-  const name = inNames(input.expand)(input.value)
-  if (name.ok) return read(name.value)
-  return ignored(specifierFinding(input.value, name.error))
-}
+/** Restricts a list's parser to the specifiers that are allowed in unit names. */
+const ofNames =
+  (parse: ValueParser): ValueParser =>
+  (input) =>
+    parse({ ...input, expand: (name) => expandName(input, name) })
 
-const condition =
-  (isPath: boolean): Reader =>
-  ({ key, value, expand }) => {
-    // White space after `|` is skipped; after `!` it is part of a path.
-    const prefix = (isPath ? /^(?:\|[ \t\n\r]*)?!?/ : /^(?:\|[ \t\n\r]*)?(?:![ \t\n\r]*)?/).exec(value)?.[0] ?? ''
-    const written = value.slice(prefix.length)
-    const text = expand(written)
-    if (!text.ok) {
-      return ignored(specifierFinding(`'${written}'`, text.error))
-    }
-    const parameter = isPath ? readPath(key, text.value) : text.value
-    if (typeof parameter !== 'string') return ignored(parameter)
-    return accepted(prefix.replaceAll(/[ \t\n\r]/g, '') + parameter)
+/** Builds a parser for a single unit name. */
+const oneName =
+  (parse: (name: string, input: ValueInput) => ParsedValue): ValueParser =>
+  (input) => {
+    const name = expandName(input, input.value)
+    return name.ok ? parse(name.value, input) : ignored(specifierFinding(input.value, name.error))
   }
 
-/** A condition on anything that is not a path. */
-const conditionText = condition(false)
+const triggeredUnit = oneName((name, { unitName, value }) => {
+  const hasType = unitTypes.some((type) => type === /^[^/]+\.([a-z]+)$/.exec(name)?.[1])
+  if (!hasType) return ignored(`Unit type not valid, ignoring: ${value}`)
+  if (name === unitName) return ignored(`Units cannot trigger themselves, ignoring: ${value}`)
+  const unit = resolveDependency(unitName, name)
+  return unit === undefined ? ignored(`Failed to add trigger on ${name}, ignoring: Invalid argument`) : accepted(unit)
+})
 
-/** A condition on an absolute path. */
-const conditionPath = condition(true)
+/** Builds a parser for a condition: the prefixes `|` and `!`, then the parameter. */
+const condition =
+  (prefixes: RegExp, check: (key: string, parameter: string) => TextOrFinding): ValueParser =>
+  (input) => {
+    const prefix = prefixes.exec(input.value)?.[0] ?? ''
+    const parameter = expandPath(input, input.value.slice(prefix.length), "'", check)
+    return acceptOrIgnore(parameter, prefix.replaceAll(/[ \t\n\r]/g, ''))
+  }
 
-/** The parsers by option type. */
-export const dependencyReaders: Readers = {
-  'unit names': dependencies,
-  condition: conditionText,
-  'condition path': conditionPath,
-  'slice name': sliceName,
-  'socket names': socketNames,
-  'service name': serviceName,
-  'unit name': triggeredUnit,
+export const dependencyParsers: ValueParsers = {
+  'unit names': ofNames(eachWord(plainRawWords, checkDependency)),
+  'socket names': ofNames(
+    eachWord(plainWords, checkSocket, ({ value }) => `Trailing garbage in sockets, ignoring: ${value}`),
+  ),
+  condition: condition(/^(?:\|[ \t\n\r]*)?(?:![ \t\n\r]*)?/, (_key, parameter) => parameter),
+  // White space after `!` is part of a path.
+  'condition path': condition(/^(?:\|[ \t\n\r]*)?!?/, checkAbsolutePath),
+  'slice name': oneName((name, { section, unitName }) => {
+    const failure = `Failed to assign slice ${name} to unit ${unitName}, ignoring: Invalid argument`
+    // A slice's parent follows from its name and cannot be set.
+    const isAssignable = name.endsWith('.slice') && section !== 'Slice'
+    return unloadable('slice unit', name) ?? (isAssignable ? accepted(name) : ignored(failure))
+  }),
+  'service name': oneName((name, { value }) => {
+    if (!name.endsWith('.service')) return ignored(`Unit must be of type service, ignoring: ${value}`)
+    return unloadable('unit', name) ?? accepted(name)
+  }),
+  'unit name': (input) =>
+    input.isSet ? ignored(`Multiple units to trigger specified, ignoring: ${input.value}`) : triggeredUnit(input),
 }

@@ -1,148 +1,101 @@
 /** Parsers for paths, path lists and listen addresses, as in systemd 252 and with its messages. */
-
-import { nextField, plainWords, quotedWords, wordsUntilError } from '../syntax/words.ts'
+import { colonFields, nextField, quotedWords, wordsUntilError } from '../syntax/words.ts'
 import { isNetlinkAddress, listenAddressKind } from './address.ts'
-import type { ValueFinding } from './unit-message.ts'
 import {
   accepted,
+  acceptOrIgnore,
+  checkAbsolutePath,
+  eachWord,
+  expandPath,
   ignored,
-  invalidSyntax,
   type ParsedValue,
-  type Reader,
-  type Readers,
-  readPath,
-  readWords,
   refused,
   specifierFinding,
+  type TextOrFinding,
+  type ValueInput,
+  type ValueParsers,
   warning,
-  withSpecifiersExpanded,
-} from './value-reading.ts'
+  withSpecifiers,
+} from './value-parser.ts'
 
-/** A single path. An invalid `RootDirectory=` or `RootImage=` is fatal. */
-const pathOption: Reader = (input) => {
-  const { key, value, expand } = input
-  // Fatal, because ignoring the value would run the program outside its root directory.
-  const fatal = key === 'RootDirectory' || key === 'RootImage' || key === 'RootVerity'
-  const ending = fatal ? '' : ', ignoring'
+/** Parses a path whose errors refuse the unit. @param shown how systemd's message about specifiers names the path */
+function requiredPath({ key, value, expand }: ValueInput, shown: string): ParsedValue {
   const text = expand(value)
-  const complaint = (finding: ValueFinding): ParsedValue => (fatal ? refused(finding) : ignored(finding))
-  if (!text.ok) return complaint(specifierFinding(`'${value}'`, text.error, fatal ? 'refused' : 'ignored'))
-  if (key === 'PIDFile') {
-    const path = readPath(key, text.value.startsWith('/') ? text.value : `/run/${text.value}`)
-    if (typeof path !== 'string') return { findings: [path], stop: 'error' }
-    return accepted(path.replace(/^\/var\/run\//, '/run/'))
-  }
-  const path = readPath(key, text.value, ending)
-  return typeof path === 'string' ? accepted(path) : complaint(path)
+  const path = text.ok ? checkAbsolutePath(key, text.value, '') : specifierFinding(shown, text.error, 'refused')
+  return typeof path === 'string' ? accepted(path) : refused(path)
 }
 
-/** A path or `~`; with `-` before it, one that need not exist. */
-const workingDirectory: Reader = ({ key, value, expand }) => {
-  const tolerated = value.startsWith('-')
-  const written = tolerated ? value.slice(1) : value
-  if (written === '~') return accepted(value)
-  const ending = tolerated ? ', ignoring' : ''
-  const text = expand(written)
-  if (!text.ok) {
+const onePath = withSpecifiers((text, { key }) => acceptOrIgnore(checkAbsolutePath(key, text)))
+
+const pidFile = withSpecifiers((text, { key }) => {
+  const path = checkAbsolutePath(key, text.startsWith('/') ? text : `/run/${text}`)
+  if (typeof path !== 'string') return { findings: [path], stop: 'error' }
+  return accepted(path.replace(/^\/var\/run\//, '/run/'))
+})
+
+const pathList = eachWord(quotedWords, (word, { key }) => checkAbsolutePath(key, word))
+
+/** Checks a path after the prefixes `-` (need not exist) and `+` (below the root directory), as far as allowed. */
+function checkPrefixedPath(prefixes: RegExp, key: string, text: string): TextOrFinding {
+  const prefix = prefixes.exec(text)?.[0] ?? ''
+  const path = checkAbsolutePath(key, text.slice(prefix.length))
+  return typeof path === 'string' ? prefix + path : path
+}
+
+export const pathParsers: ValueParsers = {
+  path: (input) => {
+    // Fatal, because ignoring the value would run the program outside its root directory.
+    if (/^Root(?:Directory|Image|Verity)$/.test(input.key)) return requiredPath(input, `'${input.value}'`)
+    return input.key === 'PIDFile' ? pidFile(input) : onePath(input)
+  },
+  'path trigger': onePath,
+  'path, ~ or - prefix': (input) => {
+    const { key, value, expand } = input
+    const written = value.replace(/^-/, '')
+    if (written === '~') return accepted(value)
     const shown = `working directory path '${written}'`
-    return tolerated
-      ? ignored(specifierFinding(shown, text.error))
-      : refused(specifierFinding(shown, text.error, 'refused'))
-  }
-  const path = readPath(key, text.value, ending)
-  if (typeof path === 'string') return accepted(tolerated ? `-${path}` : path)
-  return tolerated ? ignored(path) : refused(path)
-}
-
-/** A path; with `-` before it, one that need not exist. */
-const environmentFile: Reader = (input) =>
-  withSpecifiersExpanded(input, (text) => {
-    const prefix = text.startsWith('-') ? '-' : ''
-    const path = readPath(input.key, text.slice(prefix.length))
-    return typeof path === 'string' ? accepted(prefix + path) : ignored(path)
-  })
-
-/** `PathExists=` and its like: one path for each assignment. */
-const pathTrigger: Reader = (input) =>
-  withSpecifiersExpanded(input, (text) => {
-    const path = readPath(input.key, text)
-    return typeof path === 'string' ? accepted(path) : ignored(path)
-  })
-
-/** A list of paths. For `Symlinks=`, an invalid path discards the rest of the line. */
-const paths: Reader = (input) => {
-  const { key, value } = input
-  const isOne = key === 'IPIngressFilterPath' || key === 'IPEgressFilterPath'
-  if (isOne) return pathTrigger(input)
-  const reading = readWords(input, quotedWords, invalidSyntax, (word) => readPath(key, word))
-  if (key !== 'Symlinks' || reading.findings.length === 0) return reading
-  const values: string[] = []
-  for (const word of wordsUntilError(value, quotedWords).words) {
-    const text = input.expand(word)
-    const path = text.ok ? readPath(key, text.value) : undefined
-    if (typeof path !== 'string') break
-    values.push(path)
-  }
-  return { values, findings: reading.findings.slice(0, 1) }
-}
-
-/** Paths with colons between them; those before a bad one are kept. */
-const colonSeparatedPaths: Reader = (input) => {
-  const { key, value } = input
-  const values: string[] = []
-  for (let start: number | undefined = 0; start !== undefined; ) {
-    const field = nextField(value, start, { ...plainWords, separators: ':' })
-    if (!field.ok)
-      return { values, findings: [warning(`Failed to extract first word, ignoring: ${value}`, 'bad-syntax')] }
-    const { word, rest, separator } = field.value
-    const text = input.expand(word)
-    const path = text.ok ? readPath(key, text.value) : specifierFinding(`'${word}'`, text.error)
-    if (typeof path !== 'string') return { values, findings: [path] }
-    values.push(path)
-    start = separator === undefined ? undefined : rest
-  }
-  return { values, findings: [] }
-}
-
-/** Paths that may have `-` (need not exist) and `+` (below the root directory) before them. */
-const pathsWithPrefixes: Reader = (input) =>
-  readWords(
-    input,
+    if (written === value) return requiredPath(input, shown)
+    const text = expand(written)
+    return acceptOrIgnore(text.ok ? checkAbsolutePath(key, text.value) : specifierFinding(shown, text.error), '-')
+  },
+  'path with - prefix': withSpecifiers((text, { key }) => acceptOrIgnore(checkPrefixedPath(/^-/, key, text))),
+  paths: (input) => {
+    if (input.key === 'IPIngressFilterPath' || input.key === 'IPEgressFilterPath') return onePath(input)
+    const parsed = pathList(input)
+    if (input.key !== 'Symlinks' || parsed.findings.length === 0) return parsed
+    // For `Symlinks=`, an invalid path discards the rest of the line.
+    const { words } = wordsUntilError(input.value, quotedWords)
+    const invalid = words.findIndex((word) => typeof expandPath(input, word, "'") !== 'string')
+    const values = parsed.values?.slice(0, invalid === -1 ? undefined : invalid) ?? []
+    return { values, findings: parsed.findings.slice(0, 1) }
+  },
+  'paths with - and + prefixes': eachWord(
     quotedWords,
-    (value) => `Failed to extract first word, ignoring: ${value}`,
-    (word) => {
-      const prefix = /^-?\+?/.exec(word)?.[0] ?? ''
-      const path = readPath(input.key, word.slice(prefix.length))
-      return typeof path === 'string' ? prefix + path : path
-    },
+    (word, { key }) => checkPrefixedPath(/^-?\+?/, key, word),
+    ({ value }) => `Failed to extract first word, ignoring: ${value}`,
     specifierFinding,
-  )
-
-/** What a socket listens on: an address, a path or a netlink family. */
-const listenAddress: Reader = (input) =>
-  withSpecifiersExpanded(input, (text) => {
-    const badAddress = ignored(`Failed to parse address value in '${text}', ignoring: Invalid argument`)
-    if (input.key === 'ListenNetlink') return isNetlinkAddress(text) ? accepted(text) : badAddress
-    if (!/^Listen(?:Stream|Datagram|SequentialPacket)$/.test(input.key)) {
-      const path = readPath(input.key, text)
-      return typeof path === 'string' ? accepted(path) : ignored(path)
+  ),
+  // The paths before an invalid one are kept.
+  'paths, colon separated': (input) => {
+    const values: string[] = []
+    const unsplittable = warning(`Failed to extract first word, ignoring: ${input.value}`, 'bad-syntax')
+    for (let start = 0; ; ) {
+      const field = nextField(input.value, start, colonFields)
+      if (!field.ok) return { values, findings: [unsplittable] }
+      const path = expandPath(input, field.value.word, "'")
+      if (typeof path !== 'string') return { values, findings: [path] }
+      values.push(path)
+      if (field.value.separator === undefined) return { values, findings: [] }
+      start = field.value.rest
     }
+  },
+  'listen address': withSpecifiers((text, { key, value }) => {
+    const badAddress = ignored(`Failed to parse address value in '${text}', ignoring: Invalid argument`)
+    if (key === 'ListenNetlink') return isNetlinkAddress(text) ? accepted(text) : badAddress
+    if (!/^Listen(?:Stream|Datagram|SequentialPacket)$/.test(key)) return acceptOrIgnore(checkAbsolutePath(key, text))
     const kind = listenAddressKind(text)
     if (kind === undefined) return badAddress
-    if (kind !== 'unix' && input.key === 'ListenSequentialPacket') {
-      return ignored(`Address family not supported, ignoring: ${input.value}`)
-    }
-    return accepted(text)
-  })
-
-/** The parsers by option type. */
-export const pathReaders: Readers = {
-  paths,
-  path: pathOption,
-  'path, ~ or - prefix': workingDirectory,
-  'path with - prefix': environmentFile,
-  'paths with - and + prefixes': pathsWithPrefixes,
-  'paths, colon separated': colonSeparatedPaths,
-  'listen address': listenAddress,
-  'path trigger': pathTrigger,
+    if (kind === 'unix' || key !== 'ListenSequentialPacket') return accepted(text)
+    return ignored(`Address family not supported, ignoring: ${value}`)
+  }),
 }

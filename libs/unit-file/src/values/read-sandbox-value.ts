@@ -2,12 +2,12 @@
  * Parsers for the sandboxing options (directories, mounts, images, credentials, system calls), as in systemd 252 and
  * with its messages.
  */
-import { err, type Result } from '@cluster/prelude'
+
 import { isNormalizedPath } from '../names/path-text.ts'
-import { byteLength } from '../syntax/byte-text.ts'
 import {
-  colonParts,
-  escapedWords,
+  colonFields,
+  escapedColonFields,
+  type Field,
   firstWord,
   nextField,
   plainWords,
@@ -15,41 +15,49 @@ import {
   quotedWords,
   splitWords,
   unescapeText,
+  type Word,
+  wordSet,
   wordsUntilError,
 } from '../syntax/words.ts'
 import { parseBoolean, parseInteger } from './scalars.ts'
-import { isErrorName, isSystemCall, isSystemCallGroup } from './system-calls.ts'
+import { errnoNames, systemCallGroups, systemCalls } from './system-calls.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
   accepted,
+  acceptOrIgnore,
+  checkAbsolutePath,
+  checkRelativePath,
+  eachWord,
+  expandPath,
   ignored,
   invalidSyntax,
   type ParsedValue,
-  type Reader,
-  type Readers,
-  readPath,
-  readRelativePath,
-  readWords,
   refused,
+  singleValue,
   specifierFinding,
+  type TextOrFinding,
   type ValueInput,
+  type ValueParser,
+  type ValueParsers,
   warning,
-  withSpecifiersExpanded,
-} from './value-reading.ts'
+} from './value-parser.ts'
 
-/** The result for one word: the value to keep, a message, and whether the rest of the line is discarded. */
-type WordReading = { readonly value?: string; readonly finding?: ValueFinding; readonly ends?: true }
-
-/** Words with colons in them: split once more by `readTuple`. */
-function readTuples(input: ValueInput, readTuple: (tuple: string) => WordReading): ParsedValue {
+/**
+ * Parses words that have colon-separated fields. A syntax error in a word discards the rest of the line.
+ *
+ * @param check returns undefined for a word that is skipped silently
+ */
+function readTuples(input: ValueInput, check: (tuple: string) => TextOrFinding | undefined): ParsedValue {
   const { words, error: broken } = wordsUntilError(input.value, quotedRawWords)
   const values: string[] = []
   const findings: ValueFinding[] = []
   for (const tuple of words) {
-    const { value, finding, ends } = readTuple(tuple)
-    if (value !== undefined) values.push(value)
-    if (finding !== undefined) findings.push({ ...finding, part: finding.part ?? tuple })
-    if (ends) return { values, findings }
+    const checked = check(tuple)
+    if (typeof checked === 'string') values.push(checked)
+    else if (checked !== undefined) {
+      findings.push({ ...checked, part: checked.part ?? tuple })
+      if (checked.kind === 'bad-syntax') return { values, findings }
+    }
   }
   if (broken !== undefined) {
     findings.push(warning(`Invalid syntax ${input.key}=${input.value}, ignoring: Invalid argument`, 'bad-syntax'))
@@ -57,45 +65,30 @@ function readTuples(input: ValueInput, readTuple: (tuple: string) => WordReading
   return { values, findings }
 }
 
-/** A path with specifiers, or what is wrong with it. */
-function expandPath(
-  { key, expand }: ValueInput,
-  written: string,
-  read: (key: string, path: string) => string | ValueFinding = readPath,
-): string | ValueFinding {
-  const path = expand(written)
-  if (path.ok) return read(key, path.value)
-  return specifierFinding(`"${written}"`, path.error)
-}
-
 /** `StateDirectory=` and similar keys: a relative path, for most keys optionally followed by a symlink name. */
-const relativeDirectories: Reader = (input) =>
+const relativeDirectories: ValueParser = (input) =>
   readTuples(input, (tuple) => {
-    const parts = firstParts(tuple, 2)
-    if (parts === undefined || parts[0] === undefined) {
-      return { finding: warning(`Invalid syntax in ${input.key}=, ignoring: ${tuple}`, 'bad-syntax'), ends: true }
+    const { key } = input
+    const [source, link = ''] = firstParts(tuple, 2) ?? []
+    if (source === undefined) return warning(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
+    const path = expandPath(input, source, '"', checkRelativePath)
+    if (typeof path !== 'string') return path
+    if (/^private(?:\/|$)/.test(path)) {
+      return warning(`${key}= path can't be 'private', ignoring assignment: ${tuple}`, 'bad-path')
     }
-    const [source, link = ''] = parts
-    const path = expandPath(input, source, readRelativePath)
-    if (typeof path !== 'string') return { finding: path }
-    if (path === 'private' || path.startsWith('private/')) {
-      return { finding: warning(`${input.key}= path can't be 'private', ignoring assignment: ${tuple}`, 'bad-path') }
+    if (link === '') return path
+    if (key === 'ConfigurationDirectory') {
+      return warning(`Destination parameter is not supported for ConfigurationDirectory, ignoring: ${tuple}`)
     }
-    if (link === '') return { value: path }
-    if (input.key === 'ConfigurationDirectory') {
-      return {
-        finding: warning(`Destination parameter is not supported for ConfigurationDirectory, ignoring: ${tuple}`),
-      }
-    }
-    const destination = expandPath(input, link, readRelativePath)
-    return typeof destination === 'string' ? { value: `${path}:${destination}` } : { finding: destination }
+    const destination = expandPath(input, link, '"', checkRelativePath)
+    return typeof destination === 'string' ? `${path}:${destination}` : destination
   })
 
 /** Up to `count` parts between colons; `undefined` where an escape is wrong. */
 function firstParts(text: string, count: number): readonly string[] | undefined {
   const parts: string[] = []
   for (let start = 0; parts.length < count; ) {
-    const part = firstWord(text, start, colonParts)
+    const part = firstWord(text, start, escapedColonFields)
     if (!part.ok) return undefined
     if (part.value === undefined) return parts
     parts.push(part.value.word)
@@ -107,102 +100,81 @@ function firstParts(text: string, count: number): readonly string[] | undefined 
 const bindFields = { ...quotedWords, separators: ': \t\n\r' }
 
 /** `BindPaths=`: `[-]source[:destination[:rbind|norbind]]`; every blank and colon counts. */
-const bindPaths: Reader = (input) => {
+const bindPaths: ValueParser = (input) => {
   const { key, value } = input
   const values: string[] = []
   const findings: ValueFinding[] = []
-  const lost = (finding: ValueFinding): ParsedValue => ({ values, findings: [...findings, finding] })
+  const lost = (text: string): ParsedValue => ({ values, findings: [...findings, warning(text, 'bad-syntax')] })
+  /** The source and destination of the current mount, as far as they have been read. */
+  let paths: readonly string[] = []
   for (let start: number | undefined = 0; start !== undefined; ) {
-    const source = nextField(value, start, bindFields)
-    if (!source.ok) return lost(warning(`Failed to parse ${key}, ignoring: ${value}`, 'bad-syntax'))
-    start = source.value.separator === undefined ? undefined : source.value.rest
-    const text = input.expand(source.value.word)
-    const path = text.ok
-      ? readPath(key, text.value.replace(/^-/, ''))
-      : specifierFinding(`"${source.value.word}"`, text.error)
-    if (typeof path !== 'string') {
-      findings.push(path)
+    if (paths.length === 2) {
+      const options = firstWord(value, start, quotedWords)
+      if (!options.ok) return lost(`Failed to parse ${key}: ${value}`)
+      const { word = '', rest = value.length }: Partial<Word> = options.value ?? {}
+      start = rest < value.length ? rest : undefined
+      if (/^(?:|rbind|norbind)$/.test(word)) values.push([...paths, word].join(':'))
+      else findings.push(warning(`Invalid option string, ignoring setting: ${word}`))
+      paths = []
       continue
     }
-    if (source.value.separator !== ':') {
-      values.push(source.value.word)
-      continue
-    }
-    const destination = nextField(value, source.value.rest, bindFields)
-    if (!destination.ok) return lost(warning(`Failed to parse ${key}, ignoring: ${value}`, 'bad-syntax'))
-    start = destination.value.separator === undefined ? undefined : destination.value.rest
-    const target = expandPath(input, destination.value.word)
-    if (typeof target !== 'string') {
-      findings.push(target)
-      continue
-    }
-    if (destination.value.separator !== ':') {
-      values.push(`${source.value.word}:${destination.value.word}`)
-      continue
-    }
-    const options = firstWord(value, destination.value.rest, quotedWords)
-    if (!options.ok) return lost(warning(`Failed to parse ${key}: ${value}`, 'bad-syntax'))
-    const { word = '', rest = value.length } = options.value ?? {}
-    start = rest < value.length ? rest : undefined
-    if (/^(?:|rbind|norbind)$/.test(word)) values.push(`${source.value.word}:${destination.value.word}:${word}`)
-    else findings.push(warning(`Invalid option string, ignoring setting: ${word}`))
+    const field = nextField(value, start, bindFields)
+    if (!field.ok) return lost(`Failed to parse ${key}, ignoring: ${value}`)
+    const { word, separator, rest }: Field = field.value
+    start = separator === undefined ? undefined : rest
+    const path = expandPath(input, word, '"', paths.length === 0 ? checkBindSource : checkAbsolutePath)
+    if (typeof path !== 'string') findings.push(path)
+    else if (separator !== ':') values.push([...paths, word].join(':'))
+    paths = typeof path === 'string' && separator === ':' ? [...paths, word] : []
   }
   return { values, findings }
 }
 
+const checkBindSource = (key: string, path: string): TextOrFinding => checkAbsolutePath(key, path.replace(/^-/, ''))
+
 /** `TemporaryFileSystem=`: `path[:options]`. */
-const temporaryFileSystems: Reader = (input) => {
+const temporaryFileSystems: ValueParser = (input) => {
+  const unsplittable = (text: string) => warning(`Failed to extract first word, ignoring: ${text}`, 'bad-syntax')
   const { words, error: broken } = wordsUntilError(input.value, quotedWords)
   const values: string[] = []
   const findings: ValueFinding[] = []
   for (const word of words) {
-    const field = nextField(word, 0, { ...plainWords, separators: ':' })
-    if (!field.ok) {
-      findings.push(warning(`Failed to extract first word, ignoring: ${word}`, 'bad-syntax'))
-      continue
-    }
-    const text = input.expand(field.value.word)
-    const path = text.ok ? readPath(input.key, text.value) : specifierFinding(`'${field.value.word}'`, text.error)
+    const field = nextField(word, 0, colonFields)
+    const path = field.ok ? expandPath(input, field.value.word, "'") : unsplittable(word)
     if (typeof path === 'string') values.push(word)
     else findings.push(path)
   }
-  if (broken !== undefined)
-    findings.push(warning(`Failed to extract first word, ignoring: ${input.value}`, 'bad-syntax'))
+  if (broken !== undefined) findings.push(unsplittable(input.value))
   return { values, findings }
 }
 
-const partitions = new Set(
-  `root root-secondary root-other usr usr-secondary usr-other home srv esp xbootldr swap root-verity
-   root-secondary-verity root-other-verity usr-verity usr-secondary-verity usr-other-verity root-verity-sig
-   root-secondary-verity-sig root-other-verity-sig usr-verity-sig usr-secondary-verity-sig usr-other-verity-sig tmp
-   var`.split(/\s+/),
-)
+const partitions = wordSet(`root root-secondary root-other usr usr-secondary usr-other home srv esp xbootldr swap
+  root-verity root-secondary-verity root-other-verity usr-verity usr-secondary-verity usr-other-verity root-verity-sig
+  root-secondary-verity-sig root-other-verity-sig usr-verity-sig usr-secondary-verity-sig usr-other-verity-sig tmp var`)
 
 /** `MountImages=` and `ExtensionImages=`: a path, for the former a second one, then partitions with mount options. */
-const images: Reader = (input) => {
-  const pathCount = input.key === 'MountImages' ? 2 : 1
+const images: ValueParser = (input) => {
+  const { key, value } = input
+  const pathCount = key === 'MountImages' ? 2 : 1
   const findings: ValueFinding[] = []
-  const reading = readTuples(input, (tuple) => {
+  const parsed = readTuples(input, (tuple) => {
     const paths = firstParts(tuple, pathCount)
-    if (paths === undefined) {
-      return { finding: warning(`Invalid syntax in ${input.key}=, ignoring: ${tuple}`, 'bad-syntax'), ends: true }
-    }
+    if (paths === undefined) return warning(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
     const [source, second = ''] = paths
-    if (source === undefined) return {}
-    const image = expandPath(input, source.replace(/^-/, ''))
-    if (typeof image !== 'string') return { finding: image }
+    if (source === undefined) return undefined
+    const image = expandPath(input, source.replace(/^-/, ''), '"')
+    if (typeof image !== 'string') return image
     if (pathCount === 2) {
-      if (second === '') return { finding: warning(`Missing destination in ${input.key}, ignoring: ${input.value}`) }
-      const destination = expandPath(input, second)
-      if (typeof destination !== 'string') return { finding: destination }
+      if (second === '') return warning(`Missing destination in ${key}, ignoring: ${value}`)
+      const destination = expandPath(input, second, '"')
+      if (typeof destination !== 'string') return destination
     }
-    const parts = firstParts(tuple, Number.POSITIVE_INFINITY)
-    if (parts === undefined)
-      return { finding: warning(`Failed to parse ${input.key}: ${tuple}`, 'bad-syntax'), ends: true }
+    const parts = firstParts(tuple, Infinity)
+    if (parts === undefined) return warning(`Failed to parse ${key}: ${tuple}`, 'bad-syntax')
     for (const finding of partitionFindings(input, parts.slice(pathCount))) findings.push(finding)
-    return { value: tuple }
+    return tuple
   })
-  return findings.length === 0 ? reading : { ...reading, findings: [...reading.findings, ...findings] }
+  return { ...parsed, findings: [...parsed.findings, ...findings] }
 }
 
 /** Validates pairs of partition and mount options. A single part is taken as options. */
@@ -214,225 +186,132 @@ function partitionFindings(input: ValueInput, parts: readonly string[]): readonl
     const text = input.expand(options)
     if (second !== undefined && !partitions.has(first)) {
       findings.push(warning(`Invalid partition name ${first}, ignoring`))
-    } else if (!text.ok) {
-      findings.push(specifierFinding(options, text.error))
-    }
+    } else if (!text.ok) findings.push(specifierFinding(options, text.error))
   }
   return findings
-}
-
-/** `RootImageOptions=`: `[partition:]options`. */
-const imageOptions: Reader = (input) => {
-  const words = splitWords(input.value, quotedRawWords)
-  const pairs = words.ok ? words.value.map((word) => firstParts(word, 3)) : []
-  if (!words.ok || pairs.some((pair) => pair === undefined || pair.length > 2)) {
-    return ignored(`Failed to parse ${input.key}, ignoring: ${input.value}`)
-  }
-  return {
-    values: words.value,
-    findings: pairs.flatMap((pair) => partitionFindings(input, pair ?? [])),
-  }
-}
-
-/** `AppArmorProfile=` and its like: a `-` in front makes failures harmless. */
-const label: Reader = ({ value, expand }) => {
-  const tolerated = value.startsWith('-')
-  const written = tolerated ? value.slice(1) : value
-  const text = expand(written)
-  if (text.ok) return accepted(value)
-  return tolerated
-    ? ignored(specifierFinding(`'${written}'`, text.error))
-    : refused(specifierFinding(`'${written}'`, text.error, 'refused'))
 }
 
 /** Whether a credential may have this name: a file name of printable ASCII without colon. */
 const isCredentialName = (name: string): boolean => name !== '.' && name !== '..' && /^[ -.0-9;-~]{1,255}$/.test(name)
 
-/** Splits a credential into its ID and the text after the first colon. */
-function readCredential(input: ValueInput): Result<{ readonly id: string; readonly rest?: string }, ValueFinding> {
-  const field = nextField(input.value, 0, { ...plainWords, separators: ':' })
-  if (!field.ok) return err(warning(invalidSyntax(input.value), 'bad-syntax'))
-  const { word, separator, rest } = field.value
-  const id = input.expand(word)
-  if (!id.ok) {
-    return err(specifierFinding(`"${word}"`, id.error))
+/** Builds a parser for a credential, which gets its ID and the text after the first colon. */
+const credential =
+  (parse: (id: string, rest: string, input: ValueInput) => ParsedValue): ValueParser =>
+  (input) => {
+    const field = nextField(input.value, 0, colonFields)
+    if (!field.ok) return ignored(invalidSyntax(input), 'bad-syntax')
+    const id = input.expand(field.value.word)
+    if (!id.ok) return ignored(specifierFinding(`"${field.value.word}"`, id.error))
+    if (!isCredentialName(id.value)) return ignored(`Credential name "${id.value}" not valid, ignoring.`)
+    return parse(id.value, input.value.slice(field.value.rest), input)
   }
-  if (!isCredentialName(id.value)) return err(warning(`Credential name "${id.value}" not valid, ignoring.`))
-  return {
-    ok: true,
-    value: separator === undefined ? { id: id.value } : { id: id.value, rest: input.value.slice(rest) },
-  }
-}
 
-/** `LoadCredential=`: `id[:path]`. */
-const credentialPath: Reader = (input) => {
-  const read = readCredential(input)
-  if (!read.ok) return ignored(read.error)
-  const { id, rest = '' } = read.value
-  if (rest === '') return accepted(id)
-  const path = input.expand(rest)
-  if (!path.ok) {
-    return ignored(specifierFinding(`"${rest}"`, path.error))
-  }
-  const isSource = path.value.startsWith('/')
-    ? isNormalizedPath(path.value) && !/\/(?:\/|\.(?:\/|$))/.test(path.value)
-    : isCredentialName(path.value)
-  return isSource ? accepted(`${id}:${path.value}`) : ignored(`Credential source "${path.value}" not valid, ignoring.`)
+function checkCredentialSource(_key: string, source: string): TextOrFinding {
+  const isValid = source.startsWith('/') ? isNormalizedPath(source) : isCredentialName(source)
+  return isValid ? source : warning(`Credential source "${source}" not valid, ignoring.`)
 }
 
 /** `SetCredential=`: `id:text`. */
-const credentialText: Reader = (input) => {
-  if (!/^(?:[^:\\]|\\.)*:./s.test(input.value)) return ignored(warning(invalidSyntax(input.value), 'bad-syntax'))
-  const read = readCredential(input)
-  if (!read.ok) return ignored(read.error)
-  const { rest = '' } = read.value
-  if (input.key === 'SetCredentialEncrypted') {
-    return isBase64(rest)
-      ? accepted(input.value)
-      : ignored('Encrypted credential data not valid Base64 data, ignoring.')
+const credentialText = credential((_id, text, { key, value }) => {
+  if (key === 'SetCredentialEncrypted') {
+    return isBase64(text) ? accepted(value) : ignored('Encrypted credential data not valid Base64 data, ignoring.')
   }
-  if (unescapeText(rest, 'allowed') !== undefined) return accepted(input.value)
-  return ignored(`Can't unescape "${rest}", ignoring: Invalid argument`)
-}
+  if (unescapeText(text, 'allowed') !== undefined) return accepted(value)
+  return ignored(`Can't unescape "${text}", ignoring: Invalid argument`)
+})
 
 const isBase64 = (text: string): boolean =>
   /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$/.test(
     text.replaceAll(/[ \t\n\r]/g, ''),
   )
 
-/** `StandardInputData=`. */
-const base64: Reader = ({ value }) =>
-  isBase64(value) ? accepted(value) : ignored(`Failed to decode base64 data, ignoring: ${value}`)
+const coredumpParts = wordSet(`private-anonymous shared-anonymous private-file-backed shared-file-backed elf-headers
+  private-huge shared-huge private-dax shared-dax default all`)
 
-/** `RootHash=`: an absolute path, or at least 16 bytes in hexadecimal figures. */
-const rootHash: Reader = (input) => {
-  if (input.value.startsWith('/')) return accepted(input.value)
-  const figures = input.value.replaceAll(/[ \t\n\r]/g, '')
-  if (!/^(?:[\da-fA-F]{2})+$/.test(figures)) {
-    return ignored(`Failed to decode RootHash=, ignoring: ${input.value}`)
-  }
-  return figures.length >= 32 ? accepted(figures) : ignored(`RootHash= is too short, ignoring: ${input.value}`)
-}
-
-/** `RootHashSignature=`: an absolute path, or `base64:` and data. */
-const rootHashSignature: Reader = (input) => {
-  const { value } = input
-  if (value.startsWith('/')) return accepted(value)
-  if (!value.startsWith('base64:')) {
-    const what = "not a path but doesn't start with 'base64:'"
-    return ignored(`Failed to decode RootHashSignature=, ${what}, ignoring: ${value}`)
-  }
-  return isBase64(value.slice('base64:'.length))
-    ? accepted(value)
-    : ignored(`Failed to decode RootHashSignature=, ignoring: ${value}`)
-}
-
-/** `LogExtraFields=`. */
-export const logFields: Reader = (input) =>
-  readWords(input, escapedWords, invalidSyntax, (word) => {
-    if (!word.includes('=')) return warning(`Log field lacks '=' character, ignoring: ${word}`)
-    return /^[A-Z][A-Z0-9_]{0,63}=/.test(word) ? word : warning(`Log field name is invalid, ignoring: ${word}`)
-  })
-
-const logNamespaceBytesMax = 222
-
-/** `LogNamespace=`. */
-export const logNamespace: Reader = (input) =>
-  withSpecifiersExpanded(input, (name) =>
-    /^[A-Za-z0-9:_.@-]+$/.test(name) && !/^\.\.?$/.test(name) && byteLength(name) <= logNamespaceBytesMax
-      ? accepted(name)
-      : ignored(`Specified log namespace name is not valid, ignoring: ${name}`),
-  )
-
-const coredumpParts = new Set(
-  `private-anonymous shared-anonymous private-file-backed shared-file-backed elf-headers private-huge shared-huge
-   private-dax shared-dax default all`.split(/\s+/),
-)
-
-/** `CoredumpFilter=`: names and hexadecimal masks. */
-const coredumpFilter: Reader = ({ key, value }) => {
-  const words = splitWords(value, plainWords)
-  const isMask = (word: string): boolean => /^\+?(?:0[xX])?0*[\da-fA-F]{1,16}$/.test(word)
-  return words.ok && words.value.every((word) => coredumpParts.has(word) || isMask(word))
-    ? { values: words.value, findings: [] }
-    : ignored(`Failed to parse the ${key}=${value}, ignoring: Invalid argument`)
-}
-
-/** `RestrictNamespaces=`. */
-const namespaces: Reader = ({ value }) => {
-  if (parseBoolean(value) !== undefined) return accepted(value)
-  const words = splitWords(value.replace(/^~/, ''), plainWords)
-  return words.ok && words.value.every((word) => /^(?:cgroup|ipc|net|mnt|pid|user|uts|time)$/.test(word))
-    ? accepted(value)
-    : ignored(`Failed to parse namespace type string, ignoring: ${value}`)
-}
-
+/** The 32-bit architecture that a 64-bit machine can also use as `Personality=`. */
 const siblings: Readonly<Record<string, string>> = { 'x86-64': 'x86', arm64: 'arm', ppc64: 'ppc', s390x: 's390' }
 
-/** `Personality=`: the machine's architecture, or its 32 bit sibling. */
-const personality: Reader = ({ value, expand }) => {
-  const own = expand('%a')
-  const isOwn = own.ok && (value === own.value || value === siblings[own.value])
-  return isOwn ? accepted(value) : ignored(`Failed to parse personality, ignoring: ${value}`)
-}
+const isErrnoOrKill = (text: string): boolean =>
+  text === 'kill' || errnoNames.has(text) || parseInteger(text, { min: 0, max: 4095 }).ok
 
-const errorNumberMax = 4095
-
-function isErrorNumber(text: string): boolean {
-  return isErrorName(text) || parseInteger(text, { min: 0, max: errorNumberMax }).ok
-}
-
-/** `SystemCallErrorNumber=`. */
-const errorNumber: Reader = ({ value }) => {
-  if (value !== 'kill' && !isErrorNumber(value)) {
-    return ignored(`Failed to parse error number, ignoring: ${value}`)
+/** Checks a system call or group. In a deny list (`~`) it may have an errno after a colon. */
+function checkSystemCall(word: string, { key, value }: ValueInput): TextOrFinding {
+  const isDenied = value.startsWith('~')
+  const [name = '', errno] = key === 'SystemCallLog' ? [word] : word.split(/:(.*)/s)
+  if (errno !== undefined) {
+    if (name === '' || !isErrnoOrKill(errno)) return warning(`Failed to parse syscall:errno, ignoring: ${word}`)
+    if (!isDenied) return warning(`Allow-listed system calls cannot take error number, ignoring: ${word}`)
   }
-  const number = parseInteger(value, { min: 0, max: 0 })
-  return number.ok ? ignored(`Invalid error number, ignoring: ${value}`) : accepted(value)
-}
-
-/** `SystemCallFilter=` and `SystemCallLog=`: names and groups, of which those of a `~` list may have an error. */
-const systemCalls: Reader = (input) => {
-  const isDenied = input.value.startsWith('~')
-  const names = { ...input, value: isDenied ? input.value.slice(1) : input.value }
-  return readWords(
-    names,
-    plainWords,
-    () => invalidSyntax(input.value),
-    (word) => {
-      const colon = input.key === 'SystemCallLog' ? -1 : word.indexOf(':')
-      const name = colon === -1 ? word : word.slice(0, colon)
-      const failure = colon === -1 ? undefined : word.slice(colon + 1)
-      if (failure !== undefined && (name === '' || !(failure === 'kill' || isErrorNumber(failure)))) {
-        return warning(`Failed to parse syscall:errno, ignoring: ${word}`)
-      }
-      if (!isDenied && failure !== undefined) {
-        return warning(`Allow-listed system calls cannot take error number, ignoring: ${word}`)
-      }
-      if (name.startsWith('@')) {
-        if (!isSystemCallGroup(name)) return warning(`Unknown system call group, ignoring: ${name}`)
-      } else if (!isSystemCall(name)) return warning(`Failed to parse system call, ignoring: ${name}`)
-      return isDenied ? `~${word}` : word
-    },
-  )
+  if (systemCalls.has(name) || systemCallGroups.has(name)) return isDenied ? `~${word}` : word
+  const complaint = name.startsWith('@') ? 'Unknown system call group' : 'Failed to parse system call'
+  return warning(`${complaint}, ignoring: ${name}`)
 }
 
 /** The parsers by option type. */
-export const sandboxReaders: Readers = {
+export const sandboxParsers: ValueParsers = {
   'relative directories': relativeDirectories,
-  'system calls': systemCalls,
-  base64,
   'bind paths': bindPaths,
-  'errno or kill': errorNumber,
-  flags: coredumpFilter,
-  'id:path': credentialPath,
-  'id:text': credentialText,
-  images,
-  architecture: personality,
-  'boolean or namespaces': namespaces,
-  label,
-  'mount options': imageOptions,
-  'path or base64': rootHashSignature,
-  'path or hex': rootHash,
   'path:options': temporaryFileSystems,
+  images,
+  // `RootImageOptions=`: `[partition:]options`.
+  'mount options': (input) => {
+    const words = splitWords(input.value, quotedRawWords)
+    const pairs = words.ok ? words.value.map((word) => firstParts(word, 3)) : []
+    if (!words.ok || pairs.some((pair) => pair === undefined || pair.length > 2)) {
+      return ignored(`Failed to parse ${input.key}, ignoring: ${input.value}`)
+    }
+    return { values: words.value, findings: pairs.flatMap((pair) => partitionFindings(input, pair ?? [])) }
+  },
+  // `AppArmorProfile=` and similar keys. A leading `-` makes failures harmless.
+  label: ({ value, expand }) => {
+    const written = value.replace(/^-/, '')
+    const text = expand(written)
+    if (text.ok) return accepted(value)
+    if (written !== value) return ignored(specifierFinding(`'${written}'`, text.error))
+    return refused(specifierFinding(`'${written}'`, text.error, 'refused'))
+  },
+  'id:path': credential((id, source, input) =>
+    source === '' ? accepted(id) : acceptOrIgnore(expandPath(input, source, '"', checkCredentialSource), `${id}:`),
+  ),
+  'id:text': (input) =>
+    /^(?:[^:\\]|\\.)*:./s.test(input.value) ? credentialText(input) : ignored(invalidSyntax(input), 'bad-syntax'),
+  base64: singleValue('Failed to decode base64 data', isBase64),
+  'path or hex': ({ value }) => {
+    if (value.startsWith('/')) return accepted(value)
+    const digits = value.replaceAll(/[ \t\n\r]/g, '')
+    if (!/^(?:[\da-fA-F]{2})+$/.test(digits)) return ignored(`Failed to decode RootHash=, ignoring: ${value}`)
+    return digits.length >= 32 ? accepted(digits) : ignored(`RootHash= is too short, ignoring: ${value}`)
+  },
+  'path or base64': ({ value }) => {
+    const hasPrefix = value.startsWith('base64:')
+    if (value.startsWith('/') || (hasPrefix && isBase64(value.slice('base64:'.length)))) return accepted(value)
+    const why = hasPrefix ? '' : ", not a path but doesn't start with 'base64:'"
+    return ignored(`Failed to decode RootHashSignature=${why}, ignoring: ${value}`)
+  },
+  // `CoredumpFilter=`: names and hexadecimal masks.
+  flags: ({ key, value }) => {
+    const words = splitWords(value, plainWords)
+    const isFlag = (word: string) => coredumpParts.has(word) || /^\+?(?:0[xX])?0*[\da-fA-F]{1,16}$/.test(word)
+    if (words.ok && words.value.every(isFlag)) return { values: words.value, findings: [] }
+    return ignored(`Failed to parse the ${key}=${value}, ignoring: Invalid argument`)
+  },
+  'boolean or namespaces': singleValue('Failed to parse namespace type string', (value) => {
+    const words = splitWords(value.replace(/^~/, ''), plainWords)
+    const isList = words.ok && words.value.every((word) => /^(?:cgroup|ipc|net|mnt|pid|user|uts|time)$/.test(word))
+    return isList || parseBoolean(value) !== undefined
+  }),
+  architecture: ({ value, expand }) => {
+    const own = expand('%a')
+    const isOwn = own.ok && (value === own.value || value === siblings[own.value])
+    return isOwn ? accepted(value) : ignored(`Failed to parse personality, ignoring: ${value}`)
+  },
+  'errno or kill': ({ value }) => {
+    if (!isErrnoOrKill(value)) return ignored(`Failed to parse error number, ignoring: ${value}`)
+    const isZero = parseInteger(value, { min: 0, max: 0 }).ok
+    return isZero ? ignored(`Invalid error number, ignoring: ${value}`) : accepted(value)
+  },
+  'system calls': (input) => {
+    const check = (word: string) => checkSystemCall(word, input)
+    return eachWord(plainWords, check, () => invalidSyntax(input))({ ...input, value: input.value.replace(/^~/, '') })
+  },
 }

@@ -1,5 +1,7 @@
 /** Scalars as systemd 252 reads them. Rules: docs/rules/unit-files.md §3.2. */
+
 import { err, ok, type Result } from '@cluster/prelude'
+import { wordList } from '../syntax/words.ts'
 
 /** Why a number is rejected, with systemd's message. */
 export type NumberError = { readonly kind: 'no-number' | 'out-of-range'; readonly message: string }
@@ -49,41 +51,24 @@ export function parseUnsigned64(text: string): Result<bigint, NumberError> {
 export const parseUnsigned = (text: string): Result<number, NumberError> =>
   parseInteger(text, { min: 0, max: 4_294_967_295 })
 
+/** A signed 32 bit number. */
+export const parseInt32 = (text: string): Result<number, NumberError> =>
+  parseInteger(text, { min: -2_147_483_648, max: 2_147_483_647 })
+
 type TimeUnits = readonly (readonly [unit: string, length: bigint])[]
 
-/** Microseconds of each unit, longest spellings first. */
-const timeUnits: TimeUnits = [
-  ['seconds', 1_000_000n],
-  ['second', 1_000_000n],
-  ['sec', 1_000_000n],
-  ['s', 1_000_000n],
-  ['minutes', 60_000_000n],
-  ['minute', 60_000_000n],
-  ['min', 60_000_000n],
-  ['months', 2_629_800_000_000n],
-  ['month', 2_629_800_000_000n],
-  ['M', 2_629_800_000_000n],
-  ['msec', 1000n],
-  ['ms', 1000n],
-  ['m', 60_000_000n],
-  ['hours', 3_600_000_000n],
-  ['hour', 3_600_000_000n],
-  ['hr', 3_600_000_000n],
-  ['h', 3_600_000_000n],
-  ['days', 86_400_000_000n],
-  ['day', 86_400_000_000n],
-  ['d', 86_400_000_000n],
-  ['weeks', 604_800_000_000n],
-  ['week', 604_800_000_000n],
-  ['w', 604_800_000_000n],
-  ['years', 31_557_600_000_000n],
-  ['year', 31_557_600_000_000n],
-  ['y', 31_557_600_000_000n],
-  ['usec', 1n],
-  ['us', 1n],
-  ['\u00b5s', 1n],
-  ['\u03bcs', 1n],
-]
+/** The microseconds of each unit. The first spelling that matches counts, so longer ones come first. */
+const timeUnits: TimeUnits = Object.entries({
+  'seconds second sec s': 1_000_000n,
+  'months month M': 2_629_800_000_000n,
+  'msec ms': 1000n,
+  'minutes minute min m': 60_000_000n,
+  'hours hour hr h': 3_600_000_000n,
+  'days day d': 86_400_000_000n,
+  'weeks week w': 604_800_000_000n,
+  'years year y': 31_557_600_000_000n,
+  'usec us \u00b5s \u03bcs': 1n,
+}).flatMap(([spellings, length]) => wordList(spellings).map((unit) => [unit, length] as const))
 
 /**
  * A sum of times such as `2min 30s`, `1.5h` or `90` (seconds), in microseconds.
@@ -171,33 +156,15 @@ export function parseMode(text: string): number | undefined {
   return mode !== undefined && mode <= 0o7777 ? mode : undefined
 }
 
-const signalNames = [
-  ...[
-    'HUP',
-    'INT',
-    'QUIT',
-    'ILL',
-    'TRAP',
-    'ABRT',
-    'BUS',
-    'FPE',
-    'KILL',
-    'USR1',
-    'SEGV',
-    'USR2',
-    'PIPE',
-    'ALRM',
-    'TERM',
-  ],
-  ...['STKFLT', 'CHLD', 'CONT', 'STOP', 'TSTP', 'TTIN', 'TTOU', 'URG', 'XCPU', 'XFSZ', 'VTALRM', 'PROF', 'WINCH', 'IO'],
-  ...['PWR', 'SYS'],
-]
+/** Linux's signals on x86 and Arm (signal(7)), from number 1 on. Not from `node:os`: this code runs anywhere. */
+export const signalNames = wordList(`HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD
+  CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS`)
 const firstRealTimeSignal = 34
 const lastRealTimeSignal = 64
 
 /** The number of a signal: `SIGTERM`, `TERM`, `15`, `RTMIN+3`, `SIGRTMAX-1`; case counts. */
 export function parseSignal(text: string): number | undefined {
-  const given = parseInteger(text, { min: -2_147_483_648, max: 2_147_483_647 })
+  const given = parseInt32(text)
   if (given.ok) return given.value >= 1 && given.value <= lastRealTimeSignal ? given.value : undefined
   const name = text.startsWith('SIG') ? text.slice(3) : text
   const position = signalNames.indexOf(name)
@@ -211,21 +178,32 @@ export function parseSignal(text: string): number | undefined {
   return number >= firstRealTimeSignal && number <= lastRealTimeSignal ? number : undefined
 }
 
-/** Names of exit statuses that systemd knows, without those that only mean a signal. */
-const exitStatusNames: ReadonlySet<string> = new Set(
-  `SUCCESS FAILURE INVALIDARGUMENT NOTIMPLEMENTED NOPERMISSION NOTINSTALLED NOTCONFIGURED NOTRUNNING
-   USAGE DATAERR NOINPUT NOUSER NOHOST UNAVAILABLE SOFTWARE OSERR OSFILE CANTCREAT IOERR TEMPFAIL PROTOCOL NOPERM CONFIG
-   CHDIR NICE FDS EXEC MEMORY LIMITS OOM_ADJUST SIGNAL_MASK STDIN STDOUT CHROOT IOPRIO TIMERSLACK SECUREBITS SETSCHEDULER
-   CPUAFFINITY GROUP USER CAPABILITIES CGROUP SETSID CONFIRM STDERR PAM NETWORK NAMESPACE NO_NEW_PRIVILEGES SECCOMP
-   SELINUX_CONTEXT PERSONALITY APPARMOR_PROFILE ADDRESS_FAMILIES RUNTIME_DIRECTORY CHOWN SMACK_PROCESS_LABEL KEYRING
-   STATE_DIRECTORY CACHE_DIRECTORY LOGS_DIRECTORY CONFIGURATION_DIRECTORY NUMA_POLICY CREDENTIALS EXCEPTION BPF`
-    .split(/\s+/)
-    .filter((name) => name !== ''),
+/** Runs of exit statuses with consecutive numbers, by the first number. See systemd.exec(5), "Process Exit Codes". */
+const exitStatusRuns = {
+  0: 'SUCCESS FAILURE INVALIDARGUMENT NOTIMPLEMENTED NOPERMISSION NOTINSTALLED NOTCONFIGURED NOTRUNNING',
+  64: `USAGE DATAERR NOINPUT NOUSER NOHOST UNAVAILABLE SOFTWARE OSERR OSFILE CANTCREAT IOERR TEMPFAIL PROTOCOL NOPERM
+    CONFIG`,
+  200: 'CHDIR NICE FDS EXEC MEMORY LIMITS OOM_ADJUST SIGNAL_MASK STDIN STDOUT',
+  210: 'CHROOT IOPRIO TIMERSLACK SECUREBITS SETSCHEDULER CPUAFFINITY GROUP USER CAPABILITIES CGROUP',
+  220: 'SETSID CONFIRM STDERR',
+  224: 'PAM NETWORK NAMESPACE NO_NEW_PRIVILEGES SECCOMP SELINUX_CONTEXT',
+  230: 'PERSONALITY APPARMOR_PROFILE ADDRESS_FAMILIES RUNTIME_DIRECTORY',
+  235: 'CHOWN SMACK_PROCESS_LABEL KEYRING STATE_DIRECTORY CACHE_DIRECTORY',
+  240: 'LOGS_DIRECTORY CONFIGURATION_DIRECTORY NUMA_POLICY CREDENTIALS',
+  245: 'BPF',
+  255: 'EXCEPTION',
+}
+
+/** The numbers of symbolic exit statuses such as `TEMPFAIL`. */
+export const exitStatuses: ReadonlyMap<string, number> = new Map(
+  Object.entries(exitStatusRuns).flatMap(([first, names]) =>
+    wordList(names).map((name, i) => [name, Number(first) + i]),
+  ),
 )
 
 /** Whether a word is an exit status (0…255 or a name) or a signal by name. */
 export function isExitStatusOrSignal(word: string): boolean {
-  if (exitStatusNames.has(word)) return true
+  if (exitStatuses.has(word)) return true
   const number = parseInteger(word, { min: 0, max: 255 })
   return number.ok || (!/^\d+$/.test(word) && parseSignal(word) !== undefined)
 }

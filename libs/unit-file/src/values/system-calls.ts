@@ -1,8 +1,7 @@
 /** Names for `SystemCallFilter=`: calls as libseccomp 2.5.4 knows them, of any architecture, and the groups of systemd 252. */
+import { wordSet } from '../syntax/words.ts'
 
-const words = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/))
-
-const systemCalls = words(
+export const systemCalls = wordSet(
   `_llseek _newselect _sysctl accept accept4 access acct add_key adjtimex afs_syscall alarm arch_prctl arm_fadvise64_64
    arm_sync_file_range bdflush bind bpf break breakpoint brk cachectl cacheflush cachestat capget capset chdir chmod
    chown chown32 chroot clock_adjtime clock_adjtime64 clock_getres clock_getres_time64 clock_gettime clock_gettime64
@@ -52,13 +51,13 @@ const systemCalls = words(
    utimensat utimensat_time64 utimes vfork vhangup vm86 vm86old vmsplice vserver wait4 waitid waitpid write writev`,
 )
 
-const groups = words(
+export const systemCallGroups = wordSet(
   `@default @aio @basic-io @chown @clock @cpu-emulation @debug @file-system @io-event @ipc @keyring @memlock @module
    @mount @network-io @obsolete @pkey @privileged @process @raw-io @reboot @resources @setuid @signal @swap @sync
    @system-service @timer @known`,
 )
 
-const errors = words(
+export const errnoNames = wordSet(
   `EPERM ENOENT ESRCH EINTR EIO ENXIO E2BIG ENOEXEC EBADF ECHILD EAGAIN ENOMEM EACCES EFAULT ENOTBLK EBUSY EEXIST EXDEV
    ENODEV ENOTDIR EISDIR EINVAL ENFILE EMFILE ENOTTY ETXTBSY EFBIG ENOSPC ESPIPE EROFS EMLINK EPIPE EDOM ERANGE
    EDEADLK ENAMETOOLONG ENOLCK ENOSYS ENOTEMPTY ELOOP EWOULDBLOCK ENOMSG EIDRM ECHRNG EL2NSYNC EL3HLT EL3RST ELNRNG
@@ -71,12 +70,3 @@ const errors = words(
    EISNAM EREMOTEIO EDQUOT ENOMEDIUM EMEDIUMTYPE ECANCELED ENOKEY EKEYEXPIRED EKEYREVOKED EKEYREJECTED EOWNERDEAD
    ENOTRECOVERABLE ERFKILL EHWPOISON`,
 )
-
-/** Whether a filter may name this system call. */
-export const isSystemCall = (name: string): boolean => systemCalls.has(name)
-
-/** Whether a filter may name this group, which starts with `@`. */
-export const isSystemCallGroup = (name: string): boolean => groups.has(name)
-
-/** Whether this is an errno name, such as `EPERM`. */
-export const isErrorName = (name: string): boolean => errors.has(name)

@@ -1,0 +1,141 @@
+/** Types and combinators shared by the value parsers, which correspond to systemd's `config_parse_*` functions. */
+import { ok } from '@cluster/prelude'
+import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
+import type { KnownOption, OptionType } from '../syntax/known-options.ts'
+import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
+import type { ExecCommand, ExpandWord } from './exec-line.ts'
+import type { ValueFault, ValueFinding } from './unit-message.ts'
+
+/** The result of parsing a value. */
+export type ParsedValue = {
+  /** The accepted values: the words of a list, or one entry for a single value. Absent if the assignment is ignored. */
+  readonly values?: readonly string[]
+  readonly commands?: readonly ExecCommand[]
+  readonly findings: readonly ValueFinding[]
+  /** Parsing of the file stops here. In the main file, this makes systemd refuse the unit. */
+  readonly stop?: 'bad-setting' | 'error'
+}
+
+/** The input of a parser: a non-empty value (or an empty one that does not reset) and its context. */
+export type ValueInput = {
+  readonly unitName: string
+  readonly section: string
+  readonly key: string
+  readonly value: string
+  readonly option: KnownOption
+  /** Whether an earlier assignment to the key was kept. */
+  readonly isSet: boolean
+  readonly expand: ExpandWord
+}
+
+export type ValueParser = (input: ValueInput) => ParsedValue
+
+/** Parsers by the type of value that they parse. */
+export type ValueParsers = Readonly<Partial<Record<OptionType, ValueParser>>>
+
+/** A valid text in the form that systemd keeps, or systemd's message about it. */
+export type TextOrFinding = string | ValueFinding
+
+const withPriority =
+  (priority: ValueFinding['priority']) =>
+  (text: string, kind: ValueFault = 'bad-value'): ValueFinding => ({ kind, priority, text })
+
+/** A message of warning priority. The unit still loads. */
+export const warning = withPriority('warning')
+/** A message of error priority. That alone does not make it fatal. */
+export const error = withPriority('error')
+
+/** The result for an accepted value. */
+export const accepted = (value: string): ParsedValue => ({ values: [value], findings: [] })
+/** The result for an ignored assignment. A plain string becomes a warning of the given kind. */
+export const ignored = (finding: ValueFinding | string, kind?: ValueFault): ParsedValue => ({
+  findings: [typeof finding === 'string' ? warning(finding, kind) : finding],
+})
+/** The result for a fatal error, which refuses the unit if it is in the main file. */
+export const refused = (finding: ValueFinding): ParsedValue => ({ findings: [finding], stop: 'bad-setting' })
+
+/** Accepts a valid text, after `prefix`, and ignores the assignment otherwise. */
+export const acceptOrIgnore = (checked: TextOrFinding, prefix = ''): ParsedValue =>
+  typeof checked === 'string' ? accepted(prefix + checked) : ignored(checked)
+
+type Reason = { readonly message: string }
+
+/** The message for specifiers that cannot be expanded. @param shown the text, quoted as systemd quotes it there */
+export const specifierFinding = (shown: string, { message }: Reason, outcome: 'ignored' | 'refused' = 'ignored') =>
+  outcome === 'ignored'
+    ? warning(`Failed to resolve unit specifiers in ${shown}, ignoring: ${message}`, 'bad-specifier')
+    : error(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
+
+/** Expands the specifiers in the whole value, then calls `parse` with the result. */
+export const withSpecifiers =
+  (parse: (text: string, input: ValueInput) => ParsedValue): ValueParser =>
+  (input) => {
+    const text = input.expand(input.value)
+    return text.ok ? parse(text.value, input) : ignored(specifierFinding(`'${input.value}'`, text.error))
+  }
+
+/** Keeps any value, with specifiers expanded if the key supports them. */
+export const anyText: ValueParser = (input) =>
+  input.option.specifiers ? withSpecifiers(accepted)(input) : accepted(input.value)
+
+/** Builds a parser that validates a single value, after expanding specifiers if the key supports them. */
+export function singleValue(complaint: string, isValid: (value: string) => boolean): ValueParser {
+  const check = (text: string) => (isValid(text) ? accepted(text) : ignored(`${complaint}, ignoring: ${text}`))
+  const expandAndCheck = withSpecifiers(check)
+  return (input) => (input.option.specifiers ? expandAndCheck(input) : check(input.value))
+}
+
+/** The message that most lists use for an unclosed quote or an invalid escape. */
+export const invalidSyntax = ({ value }: ValueInput): string => `Invalid syntax, ignoring: ${value}`
+
+/** The message that the other lists use for that. */
+export const trailingGarbage = ({ key, value }: ValueInput): string => `Trailing garbage in ${key}, ignoring: ${value}`
+
+/** Builds a parser for a list, which checks each word separately and skips the invalid ones. */
+export const eachWord =
+  (
+    syntax: WordSyntax,
+    check: (word: string, input: ValueInput) => TextOrFinding,
+    syntaxMessage = invalidSyntax,
+    unresolved = (word: string, reason: Reason): ValueFinding => specifierFinding(`'${word}'`, reason),
+  ): ValueParser =>
+  (input) => {
+    const { words, error: broken } = wordsUntilError(input.value, syntax)
+    const values: string[] = []
+    const findings: ValueFinding[] = []
+    for (const word of words) {
+      const text = input.option.specifiers ? input.expand(word) : ok(word)
+      const checked = text.ok ? check(text.value, input) : unresolved(word, text.error)
+      if (typeof checked === 'string') values.push(checked)
+      else findings.push({ ...checked, part: checked.part ?? word })
+    }
+    if (broken !== undefined) findings.push(warning(syntaxMessage(input), 'bad-syntax'))
+    return { values, findings }
+  }
+
+const badPath = (part: string, text: string): ValueFinding => ({ ...error(text, 'bad-path'), part })
+
+/** Checks that a path, absolute or relative, is normalized, and simplifies it. */
+export function checkAnyPath(key: string, path: string, ending = ', ignoring'): TextOrFinding {
+  const simple = simplifyPath(path)
+  return isNormalizedPath(simple) ? simple : badPath(path, `${key}= path is not normalized${ending}: ${simple}`)
+}
+
+export const checkAbsolutePath = (key: string, path: string, ending = ', ignoring'): TextOrFinding =>
+  path.startsWith('/')
+    ? checkAnyPath(key, path, ending)
+    : badPath(path, `${key}= path is not absolute${ending}: ${path}`)
+
+export const checkRelativePath = (key: string, path: string): TextOrFinding =>
+  path.startsWith('/') ? badPath(path, `${key}= path is absolute, ignoring: ${path}`) : checkAnyPath(key, path)
+
+/** Expands the specifiers in a path, then checks it. @param quote how systemd's message for this key quotes the path */
+export function expandPath(
+  input: ValueInput,
+  written: string,
+  quote: '"' | "'",
+  check = checkAbsolutePath,
+): TextOrFinding {
+  const path = input.expand(written)
+  return path.ok ? check(input.key, path.value) : specifierFinding(quote + written + quote, path.error)
+}
