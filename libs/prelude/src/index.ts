@@ -10,6 +10,7 @@ export { type ByteString, byteStringOf, type Text, textOf, utf8SequenceLength } 
 export { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from './cluster-error.ts'
 export { type Latin1Codec, pureLatin1 } from './latin1.ts'
 export { createLogLimiter, type LogLimiter } from './log-limiter.ts'
+export { getOrCreate, groupBy } from './maps.ts'
 export { type EditCosts, editDistance, nearestWord, nearestWords } from './nearest-word.ts'
 export {
   type Clock,

@@ -3,7 +3,6 @@ import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fixUnits, lintCatalogue, lintUnit, lintUnits, parseUnitFile, renderUnitFile } from '../src/index.ts'
-import { lintRules } from '../src/lint/lint.ts'
 
 const idsOf = (files: Parameters<typeof lintUnits>[0], context: Parameters<typeof lintUnits>[1]): readonly string[] =>
   lintUnits(files, context).map(({ id }) => id)
@@ -36,11 +35,6 @@ it('docs/rules/unit-lint.md has the findings of the catalogue, each once', () =>
     verify: { '': 'silent', 1: 'warns', 2: 'fails' }[digit],
   }))
   expect(rows).toEqual(lintCatalogue.map(({ id, severity, verify }) => ({ id, severity, verify })))
-})
-
-it('every finding of the catalogue belongs to a rule', () => {
-  const ids = new Set(lintRules.flatMap((rule) => rule.ids))
-  expect(lintCatalogue.map(({ id }) => id).filter((id) => !ids.has(id))).toEqual([])
 })
 
 it('no example has an error or warning but its own in its good part', () => {

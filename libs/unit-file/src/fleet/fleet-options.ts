@@ -44,7 +44,7 @@ export const fleetKeys = {
   atMostOne: ['AtMostOne'],
 } as const
 
-const knownKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
+export const knownFleetKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
 
 /** Go's `unicode.IsSpace`, which is neither systemd's nor ECMAScript's idea of white space. */
 const goSpaces = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+/
@@ -99,7 +99,7 @@ export function checkFleetOptions(options: readonly UnitOption[]): Result<void, 
 
 /** Keys of section `X-Fleet` that fleet does not know, each once, in file order. Keys are case-sensitive. */
 export function unrecognizedFleetKeys(options: readonly UnitOption[]): readonly string[] {
-  return [...fleetItems(options).keys()].filter((key) => !knownKeys.has(key))
+  return [...fleetItems(options).keys()].filter((key) => !knownFleetKeys.has(key))
 }
 
 /** fleetctl's message for an unknown [X-Fleet] key, without the `Unit NAME: ` prefix. */

@@ -150,10 +150,3 @@ export const quadletCatalogue = [
   { id: 'QL001', severity: 'error', title: 'Quadlet file of which no service can be made' },
   { id: 'QL002', severity: 'warning', title: 'Quadlet file with a line that may not do what it says' },
 ] as const
-
-const entries: ReadonlyMap<string, CatalogueEntry & { readonly id: LintId }> = new Map(
-  lintCatalogue.map((known) => [known.id, known]),
-)
-
-/** The entry of an id; absent where there is none. */
-export const catalogueEntry = (id: string): (CatalogueEntry & { readonly id: LintId }) | undefined => entries.get(id)

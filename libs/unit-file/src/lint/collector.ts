@@ -1,4 +1,5 @@
 /** Keeps each file's most severe findings and counts the rest, so that a hostile file cannot exhaust memory. */
+import { getOrCreate } from '@cluster/prelude'
 import type { LintSeverity } from './catalogue.ts'
 import type { LintFinding } from './finding.ts'
 
@@ -45,13 +46,8 @@ const columnsMax = 2 ** 26
 /** @param findingsMax how many findings to keep per file: the most severe, then the earliest */
 export function createCollector(findingsMax: number): Collector {
   const files = new Map<string, Collected>()
-  const of = (path: string): Collected => {
-    const known = files.get(path)
-    if (known !== undefined) return known
-    const fresh: Collected = { kept: [], counts: { error: 0, warning: 0, info: 0 }, found: 0, seen: new Map() }
-    files.set(path, fresh)
-    return fresh
-  }
+  const of = (path: string): Collected =>
+    getOrCreate(files, path, () => ({ kept: [], counts: { error: 0, warning: 0, info: 0 }, found: 0, seen: new Map() }))
   const prune = (file: Collected): void => {
     if (file.kept.length <= findingsMax) return
     file.kept.sort(bySeverity)
@@ -94,7 +90,9 @@ export function createCollector(findingsMax: number): Collector {
   }
 }
 
+/** Orders the findings of one file by where they start. */
+export const byPosition = (one: Pick<LintFinding, 'range'>, other: Pick<LintFinding, 'range'>): number =>
+  one.range.start.line - other.range.start.line || one.range.start.column - other.range.start.column
+
 const bySeverity = (one: LintFinding, other: LintFinding): number =>
-  severityRank[one.severity] - severityRank[other.severity] ||
-  one.range.start.line - other.range.start.line ||
-  one.range.start.column - other.range.start.column
+  severityRank[one.severity] - severityRank[other.severity] || byPosition(one, other)

@@ -3,23 +3,23 @@
  * machines. Only MachineOf=, MachineID= and Global= ensure that they are co-located.
  */
 
+import { getOrCreate } from '@cluster/prelude'
 import { hasFleetUnitType } from '../fleet/fleet-name.ts'
 import type { FleetRequirements } from '../fleet/fleet-options.ts'
-import { checkRequirements } from '../fleet/requirements.ts'
+import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName, templateOf } from '../names/unit-name.ts'
-import { type Trigger, triggerOf } from './dependency-rules.ts'
-import type { LintFix, LintRange, RuleFinding } from './finding.ts'
-import { fleetOptionsOf, requirementsUnderName } from './fleet-rules.ts'
-import { dependenciesOf, type LintedFile, type LintedUnit, sectionRange } from './linted-unit.ts'
-import { fix, insertBelow, valueRange } from './place.ts'
-import type { LintedSet, LintRule } from './rule.ts'
+import { triggerOf } from './dependency-rules.ts'
+import type { LintFix, RuleFinding, SetFinding } from './finding.ts'
+import { fleetOptionsOf } from './fleet-rules.ts'
+import { dependenciesOf, type LintedUnit, lastHeader, type PlacedName, sectionRange } from './linted-unit.ts'
+import { addLineFix, atValue, fix, insertBelow } from './place.ts'
+import type { LintedSet, LintRules } from './rule.ts'
 
 /** A dependency that must be on the same machine. */
 type Need = {
   readonly written: string
   readonly loaded: string
-  readonly path: string
-  readonly range: LintRange
+  readonly at: PlacedName['at']
   /** The assignment that declares it: `Requires=db.service`. */
   readonly by: string
   /** What happens to the unit if the dependency is missing. */
@@ -40,52 +40,37 @@ const lossBy: Readonly<Record<string, (unit: string) => string>> = {
 
 function needsOf(unit: LintedUnit): readonly Need[] {
   const needs = Object.entries(lossBy).flatMap(([key, loss]) =>
-    dependenciesOf(unit, key).map(({ written, loaded, range, assignment: { path } }) => ({
+    dependenciesOf(unit, key).map(({ written, loaded, at }) => ({
       written,
       loaded,
-      range,
-      path,
+      at,
       by: `${key}=${written}`,
       loss: loss(unit.name),
       isMade: /^On/.test(key),
     })),
   )
   const trigger = triggerOf(unit)
-  return trigger === undefined || unit.main === undefined ? needs : [...needs, needOfTrigger(unit, unit.main, trigger)]
+  if (trigger === undefined || unit.main === undefined) return needs
+  const { written, loaded, given, isForEach } = trigger
+  const at = given === undefined ? { path: unit.main.path, range: sectionRange(unit.main, '') } : atValue(given)
+  const loss = isForEach ? `connections to ${unit.name} find nobody` : `${unit.name} does not start`
+  return [...needs, { written, loaded, at, by: `${unit.name} starts ${written}`, loss, isMade: isForEach }]
 }
 
-const needOfTrigger = (
-  { name }: LintedUnit,
-  main: LintedFile,
-  { written, loaded, given, isForEach }: Trigger,
-): Need => ({
-  written,
-  loaded,
-  range: given === undefined ? sectionRange(main, '') : valueRange(given.block),
-  path: given?.path ?? main.path,
-  by: `${name} starts ${written}`,
-  loss: isForEach ? `connections to ${name} find nobody` : `${name} does not start`,
-  isMade: isForEach,
-})
-
-type Found = RuleFinding & { readonly path: string }
-
-function* separated({ units }: LintedSet): Iterable<Found> {
+function* separated({ units }: LintedSet): Iterable<SetFinding> {
   const own = units.filter(({ main, loadedName }) => main?.isInstalled === false && loadedName !== undefined)
   const byName = new Map(own.flatMap((unit) => [unit.name, unit.loadedName ?? unit.name].map((name) => [name, unit])))
   const unitOf = (name: string): LintedUnit | undefined => byName.get(name) ?? byName.get(templateOf(name) ?? '')
   const groups = createGroups()
   const askedFor = new Map<string, FleetRequirements>()
   /** A unit's requirements. The first call for a unit also joins it to the group of its peers. */
-  const asks = (name: string, unit: LintedUnit): FleetRequirements => {
-    const known = askedFor.get(name)
-    if (known !== undefined) return known
-    const asked = requirementsUnderName(unit, name)
-    askedFor.set(name, asked)
-    for (const peer of asked.machineOf) groups.join(name, peer)
-    if (asked.machineId !== undefined) groups.join(name, `machine ${asked.machineId}`)
-    return asked
-  }
+  const asks = (name: string, unit: LintedUnit): FleetRequirements =>
+    getOrCreate(askedFor, name, () => {
+      const asked = readRequirements(name, fleetOptionsOf(unit))
+      for (const peer of asked.machineOf) groups.join(name, peer)
+      if (asked.machineId !== undefined) groups.join(name, `machine ${asked.machineId}`)
+      return asked
+    })
   const needs = own.flatMap((unit) => needsOf(unit).map((need) => ({ unit, name: unit.loadedName ?? unit.name, need })))
   for (const { unit, name, need } of needs) {
     asks(name, unit)
@@ -99,7 +84,7 @@ function* separated({ units }: LintedSet): Iterable<Found> {
     if (theirs.global && isWithin(mine, theirs)) continue
     // Join the two, so that mutual dependencies get only one finding and one fix.
     groups.join(name, need.loaded)
-    yield { id: 'UF119', range: need.range, path: need.path, ...wordsFor(unit, need, needed, mine, theirs) }
+    yield { id: 'UF119', ...need.at, ...wordsFor(unit, need, needed, mine, theirs) }
   }
 }
 
@@ -148,22 +133,14 @@ function peerFix(unit: LintedUnit, written: string): LintFix | undefined {
   )
   const last = main?.source.blocks.at(-1)
   if (main === undefined || last === undefined || isRefused || /%[^nNpi]/.test(written)) return undefined
-  const header = main.source.blocks.findLast((block) => block.kind === 'header' && block.name === 'X-Fleet')
+  const header = lastHeader(main, 'X-Fleet')
   const line = `MachineOf=${written}`
-  const edit =
-    header === undefined
-      ? insertBelow(last, `${last.kind === 'blank' ? '' : '\n'}[X-Fleet]\n${line}`)
-      : insertBelow(header, line)
-  return fix(`add ${line}`, edit)
+  if (header !== undefined) return addLineFix(header, line)
+  return fix(`add ${line}`, insertBelow(last, `${last.kind === 'blank' ? '' : '\n'}[X-Fleet]\n${line}`))
 }
 
-type Groups = {
-  readonly join: (one: string, other: string) => void
-  readonly areJoined: (one: string, other: string) => boolean
-}
-
-/** Tracks groups of units that are always on the same machine. */
-function createGroups(): Groups {
+/** A union-find structure of the units that are always on the same machine. */
+function createGroups() {
   const heads = new Map<string, string>()
   const headOf = (name: string): string => {
     let head = name
@@ -172,13 +149,13 @@ function createGroups(): Groups {
     return head
   }
   return {
-    join: (one, other) => {
+    join: (one: string, other: string) => {
       const [first, second] = [headOf(one), headOf(other)]
       if (first !== second) heads.set(first, second)
     },
-    areJoined: (one, other) => headOf(one) === headOf(other),
+    areJoined: (one: string, other: string) => headOf(one) === headOf(other),
   }
 }
 
 /** The lint rules for units that must be co-located. */
-export const colocationRules: readonly LintRule[] = [{ kind: 'set', ids: ['UF119'], check: separated }]
+export const colocationRules: LintRules = { set: [separated] }

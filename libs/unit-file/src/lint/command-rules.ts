@@ -6,9 +6,11 @@ import { escapedWords, splitWords } from '../syntax/words.ts'
 import { typeSectionOf } from '../systemd/read-systemd.ts'
 import { countRunOptions, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
+import { uncapitalize } from '../values/unit-message.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
-  dependenciesOf,
+  commandsOf,
+  dependencyNames,
   isOn,
   type LintedAssignment,
   type LintedFile,
@@ -17,13 +19,14 @@ import {
   settingOf,
   valuesOf,
 } from './linted-unit.ts'
-import { fix, insertBelow, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
+import { addLineFix, fix, removeBlock, replaceRange, replaceValue, valueRange, writeFix } from './place.ts'
 import { knownSpecifiers, placedSpecifiers } from './placed-specifiers.ts'
 import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from './placed-words.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 
-const commandsOf = ({ assignments }: LintedFile): readonly LintedAssignment[] =>
-  assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
+/** Each command of a file, with the assignment that it is part of. */
+const eachCommand = (file: LintedFile) =>
+  commandsOf(file).flatMap(({ block, key }) => placedCommands(block).map((command) => ({ block, key, command })))
 
 /** Reports systemd's own messages about command lines. */
 function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
@@ -63,7 +66,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleF
         yield {
           id: 'UF042',
           range: first === undefined ? valueRange(block) : wordRange(first.first),
-          message: `${key}=${truncateForMessage(value)} does not begin with a program: ${text.charAt(0).toLowerCase()}${text.slice(1)}`,
+          message: `${key}=${truncateForMessage(value)} does not begin with a program: ${uncapitalize(text)}`,
           remedy: 'write the absolute path of the program, or its plain name',
         }
       }
@@ -83,7 +86,7 @@ function* unknownEscapes(block: LintedAssignment['block']): Iterable<RuleFinding
       range,
       message: `${written} is not an escape: the backslash stays in the word`,
       remedy: `write ${instead}`,
-      fix: written === '\\$' ? fix('write $$', replaceRange(range, '$$')) : undefined,
+      fix: written === '\\$' ? writeFix(range, '$$') : undefined,
     }
   }
 }
@@ -101,10 +104,8 @@ function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: 
     for (const [index, command] of placedCommands(block).entries()) {
       const path = commands[index]?.path
       if (path === undefined) continue
-      const isThere = path.startsWith('/')
-        ? isExecutable(path)
-        : programFolders.some((folder) => isExecutable(`${folder}/${path}`))
-      if (isThere) continue
+      const candidates = path.startsWith('/') ? [path] : programFolders.map((folder) => `${folder}/${path}`)
+      if (candidates.some((candidate) => isExecutable(candidate))) continue
       yield {
         id: 'UF043',
         range: wordRange(command.first),
@@ -126,36 +127,32 @@ export function scriptOf({ program, args }: PlacedCommand): PlacedWord | undefin
   return at === -1 ? undefined : args[at + 1]
 }
 
-const isShell = (command: PlacedCommand): boolean => scriptOf(command) !== undefined
-
 const isQuoted = ({ raw }: PlacedWord): boolean => /^["']/.test(raw)
 
 function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
-  for (const { block, key } of commandsOf(file)) {
-    for (const command of placedCommands(block)) {
-      if (isShell(command)) continue
-      const found = command.args.find((word) => !isQuoted(word) && isOperator(word.raw))
-      if (found !== undefined) {
-        yield {
-          id: 'UF045',
-          range: wordRange(found),
-          message: `no shell reads this: ${baseName(command.program)} gets “${found.raw}” as an argument`,
-          remedy: "write /bin/sh -c '…', or use what systemd has (StandardOutput=, several ExecStart= of a oneshot)",
-        }
+  for (const { block, key, command } of eachCommand(file)) {
+    if (scriptOf(command) !== undefined) continue
+    const found = command.args.find((word) => !isQuoted(word) && isOperator(word.raw))
+    if (found !== undefined) {
+      yield {
+        id: 'UF045',
+        range: wordRange(found),
+        message: `no shell reads this: ${baseName(command.program)} gets “${found.raw}” as an argument`,
+        remedy: "write /bin/sh -c '…', or use what systemd has (StandardOutput=, several ExecStart= of a oneshot)",
       }
-      for (const word of command.args) {
-        if (isQuoted(word) || !/[^\\;];$/.test(word.raw)) continue
-        const range = valueRange(block, word.to - 1, word.to)
-        const isLast = word.to === block.value.length
-        const separated = fix('put a blank before it', replaceRange(range, ' ;'))
-        yield {
-          id: 'UF049',
-          range,
-          message: `“${word.raw}” is one word: only a “;” between blanks separates commands`,
-          remedy: 'put a blank before the “;”, or write another assignment',
-          // Only a oneshot service may have more than one ExecStart= command.
-          fix: isLast || key !== 'ExecStart' || serviceTypeOf(unit) === 'oneshot' ? separated : undefined,
-        }
+    }
+    for (const word of command.args) {
+      if (isQuoted(word) || !/[^\\;];$/.test(word.raw)) continue
+      const range = valueRange(block, word.to - 1, word.to)
+      const isLast = word.to === block.value.length
+      const separated = fix('put a blank before it', replaceRange(range, ' ;'))
+      yield {
+        id: 'UF049',
+        range,
+        message: `“${word.raw}” is one word: only a “;” between blanks separates commands`,
+        remedy: 'put a blank before the “;”, or write another assignment',
+        // Only a oneshot service may have more than one ExecStart= command.
+        fix: isLast || key !== 'ExecStart' || serviceTypeOf(unit) === 'oneshot' ? separated : undefined,
       }
     }
   }
@@ -190,14 +187,12 @@ function variablesOf(unit: LintedUnit): Variables {
 
 function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const known = variablesOf(unit)
-  for (const { block, key } of commandsOf(file)) {
-    for (const command of placedCommands(block)) {
-      if (command.prefixes.includes(':')) continue
-      const script = scriptOf(command)
-      for (const word of command.args) {
-        if (word === script) yield* scriptVariables(block, word, known)
-        else yield* wordVariables(block, key, word, known, { inShell: script !== undefined })
-      }
+  for (const { block, key, command } of eachCommand(file)) {
+    if (command.prefixes.includes(':')) continue
+    const script = scriptOf(command)
+    for (const word of command.args) {
+      if (word === script) yield* scriptVariables(block, word, known)
+      else yield* wordVariables(block, key, word, known, { inShell: script !== undefined })
     }
   }
 }
@@ -269,7 +264,7 @@ function* wordVariables(
       : `$${name} inside “${truncateForMessage(word.word)}” is not replaced`,
     remedy: `write \${${name}}, or $$${name} for the text`,
     // No fix for other variables: the program may interpret `$` itself.
-    fix: at === -1 || !isOfUnit ? undefined : fix(`write \${${name}}`, replaceRange(range, `\${${name}}`)),
+    fix: at === -1 || !isOfUnit ? undefined : writeFix(range, `\${${name}}`),
   }
 }
 
@@ -301,41 +296,39 @@ function formatsOf(command: PlacedCommand): readonly Format[] {
     }))
   }
   const { args } = command
-  const behind = (flag: RegExp): readonly Format[] =>
-    args.flatMap((_, index) => (flag.test(args[index - 1]?.word ?? '') ? whole(args[index]) : []))
+  const behind = (flag: string): readonly Format[] =>
+    args.filter((_, index) => args[index - 1]?.word === flag).flatMap(whole)
   switch (baseName(command.program)) {
     case 'date':
       return args.filter(({ word }) => word.startsWith('+')).flatMap(whole)
     case 'printf':
       return whole(args[0])
     case 'stat':
-      return [...args.filter(({ word }) => /^--(?:format|printf)=/.test(word)).flatMap(whole), ...behind(/^-c$/)]
+      return [...args.filter(({ word }) => /^--(?:format|printf)=/.test(word)).flatMap(whole), ...behind('-c')]
     case 'find':
-      return behind(/^-printf$/)
+      return behind('-printf')
     default:
       return []
   }
 }
 
 function* percentFormats(file: LintedFile): Iterable<RuleFinding> {
-  for (const { block } of commandsOf(file)) {
-    for (const command of placedCommands(block)) {
-      for (const { word, from, to } of formatsOf(command)) {
-        const places = placedSpecifiers(word.raw).filter(
-          (place) => place.from >= from && place.from < to && knownSpecifiers.has(place.letter) && place.letter !== 'i',
-        )
-        const first = places.find(({ letter }) => isTakenForSpecifier(letter))
-        if (first === undefined) continue
-        yield {
-          id: 'UF050',
-          range: valueRange(block, word.from + first.from, word.from + first.from + 2),
-          message: `systemd takes %${first.letter} for a specifier, before ${baseName(command.program)} sees it`,
-          remedy: 'double the percent signs: %%',
-          fix: {
-            title: 'double the percent signs',
-            edits: places.map((place) => replaceValue(block, '%%', word.from + place.from, word.from + place.from + 1)),
-          },
-        }
+  for (const { block, command } of eachCommand(file)) {
+    for (const { word, from, to } of formatsOf(command)) {
+      const places = placedSpecifiers(word.raw).filter(
+        (place) => place.from >= from && place.from < to && knownSpecifiers.has(place.letter) && place.letter !== 'i',
+      )
+      const first = places.find(({ letter }) => isTakenForSpecifier(letter))
+      if (first === undefined) continue
+      yield {
+        id: 'UF050',
+        range: valueRange(block, word.from + first.from, word.from + first.from + 2),
+        message: `systemd takes %${first.letter} for a specifier, before ${baseName(command.program)} sees it`,
+        remedy: 'double the percent signs: %%',
+        fix: {
+          title: 'double the percent signs',
+          edits: places.map((place) => replaceValue(block, '%%', word.from + place.from, word.from + place.from + 1)),
+        },
       }
     }
   }
@@ -345,34 +338,30 @@ function* percentFormats(file: LintedFile): Iterable<RuleFinding> {
 const isTakenForSpecifier = (letter: string): boolean => 'aAbBCdgGHIjJLmMSsTuUVvwWyY'.includes(letter)
 
 function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
-  for (const { block, key } of commandsOf(file)) {
-    for (const command of placedCommands(block)) {
-      const words = [command.first, ...command.args]
-      const launcher = words.find(
-        ({ word, raw }) => !/^["']/.test(raw) && /^(?:nohup|screen|tmux|setsid|daemonize)$/.test(baseName(word)),
-      )
-      const last = command.args.at(-1)
-      const found = launcher === words[0] ? launcher : last?.raw === '&' ? last : undefined
-      if (found !== undefined) {
-        yield {
-          id: 'UF053',
-          range: wordRange(found),
-          message: `“${found.raw}” sends the program to the background; systemd runs it there already`,
-          remedy: 'run the program itself, in the foreground',
-        }
-      }
-      const isKill = key === 'ExecStop' && /^(?:kill|pkill|killall)$/.test(baseName(command.program))
-      if (!isKill) continue
-      const plain = /^(?:-(?:s\s+)?(?:SIG)?(?:TERM|15)\s+)?"?\$\{?MAINPID\}?"?$/.test(
-        command.args.map(({ raw }) => raw).join(' '),
-      )
+  for (const { block, key, command } of eachCommand(file)) {
+    const { first } = command
+    const isLauncher = !isQuoted(first) && /^(?:nohup|screen|tmux|setsid|daemonize)$/.test(baseName(first.word))
+    const last = command.args.at(-1)
+    const found = isLauncher ? first : last?.raw === '&' ? last : undefined
+    if (found !== undefined) {
       yield {
-        id: 'UF055',
-        range: wordRange(command.first),
-        message: `${truncateForMessage(block.value)}: systemd itself sends a signal to stop a service, and waits`,
-        remedy: plain ? 'leave it out' : 'use KillSignal= for another signal',
-        fix: plain ? fix('remove it', removeBlock(block)) : undefined,
+        id: 'UF053',
+        range: wordRange(found),
+        message: `“${found.raw}” sends the program to the background; systemd runs it there already`,
+        remedy: 'run the program itself, in the foreground',
       }
+    }
+    const isKill = key === 'ExecStop' && /^(?:kill|pkill|killall)$/.test(baseName(command.program))
+    if (!isKill) continue
+    const plain = /^(?:-(?:s\s+)?(?:SIG)?(?:TERM|15)\s+)?"?\$\{?MAINPID\}?"?$/.test(
+      command.args.map(({ raw }) => raw).join(' '),
+    )
+    yield {
+      id: 'UF055',
+      range: wordRange(command.first),
+      message: `${truncateForMessage(block.value)}: systemd itself sends a signal to stop a service, and waits`,
+      remedy: plain ? 'leave it out' : 'use KillSignal= for another signal',
+      fix: plain ? fix('remove it', removeBlock(block)) : undefined,
     }
   }
 }
@@ -380,23 +369,20 @@ function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
 function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const type = settingOf(unit, 'Service', 'Type') ?? 'simple'
   if (!/^(?:simple|exec|idle)$/.test(type) || isOn(unit, 'Service', 'RemainAfterExit', false)) return
-  for (const { block, key } of commandsOf(file)) {
-    if (key !== 'ExecStart') continue
-    for (const command of placedCommands(block)) {
-      if (!isContainerClient(command.program)) continue
-      const run = command.args.findIndex(({ word }) => word === 'run')
-      if (run === -1) continue
-      const words = command.args.slice(run + 1)
-      const detach = words
-        .slice(0, countRunOptions(words.map(({ word }) => word)))
-        .find(({ word }) => /^-[itPq]*d[itPq]*$|^--detach(?:=true)?$/.test(word))
-      if (detach === undefined) continue
-      yield {
-        id: 'UF054',
-        range: wordRange(detach),
-        message: `${detach.word}: ${baseName(command.program)} starts the container in the background and exits, and the unit ends`,
-        remedy: 'replace it by --rm, or describe the container with Quadlet',
-      }
+  for (const { key, command } of eachCommand(file)) {
+    if (key !== 'ExecStart' || !isContainerClient(command.program)) continue
+    const run = command.args.findIndex(({ word }) => word === 'run')
+    if (run === -1) continue
+    const words = command.args.slice(run + 1)
+    const detach = words
+      .slice(0, countRunOptions(words.map(({ word }) => word)))
+      .find(({ word }) => /^-[itPq]*d[itPq]*$|^--detach(?:=true)?$/.test(word))
+    if (detach === undefined) continue
+    yield {
+      id: 'UF054',
+      range: wordRange(detach),
+      message: `${detach.word}: ${baseName(command.program)} starts the container in the background and exits, and the unit ends`,
+      remedy: 'replace it by --rm, or describe the container with Quadlet',
     }
   }
 }
@@ -406,9 +392,9 @@ function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleF
  * killed.
  */
 function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
-  if (dependenciesOf(unit, 'After').some(({ loaded }) => loaded === 'docker.service')) return
+  if (dependencyNames(unit, 'After').has('docker.service')) return
   // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.
-  if ([unit.name, ...dependenciesOf(unit, 'Before').map(({ loaded }) => loaded)].some(isUnitOfDocker)) return
+  if ([unit.name, ...dependencyNames(unit, 'Before')].some(isUnitOfDocker)) return
   for (const { block, option, path } of unit.assignments) {
     const client = option.type === 'command' ? placedCommands(block).find(isDocker) : undefined
     if (client === undefined) continue
@@ -419,7 +405,7 @@ function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
       range: wordRange(client.first),
       message: 'nothing orders this unit after docker: it may start too early, and at a shutdown docker ends first',
       remedy: 'add After=docker.service to [Unit]',
-      fix: above && fix('add After=docker.service', insertBelow(above.block, 'After=docker.service')),
+      fix: above && addLineFix(above.block, 'After=docker.service'),
     }
     return
   }
@@ -430,13 +416,7 @@ const isUnitOfDocker = (name: string): boolean => /^(?:docker\.service|docker\.s
 const isDocker = ({ program }: PlacedCommand): boolean => baseName(program) === 'docker'
 
 /** The lint rules for commands. */
-export const commandRules: readonly LintRule[] = [
-  { kind: 'file', ids: ['UF031', 'UF042', 'UF044', 'UF048', 'UF051'], check: unreadableCommands },
-  { kind: 'file', ids: ['UF043'], check: missingPrograms },
-  { kind: 'file', ids: ['UF045', 'UF049'], check: shellSyntax },
-  { kind: 'file', ids: ['UF046', 'UF047', 'UF052'], check: variables },
-  { kind: 'file', ids: ['UF050'], check: percentFormats },
-  { kind: 'file', ids: ['UF053', 'UF055'], check: backgrounds },
-  { kind: 'file', ids: ['UF054'], check: detachedContainers },
-  { kind: 'unit', ids: ['UF120'], check: dockerWithoutOrder },
-]
+export const commandRules: LintRules = {
+  file: [unreadableCommands, missingPrograms, shellSyntax, variables, percentFormats, backgrounds, detachedContainers],
+  unit: [dockerWithoutOrder],
+}

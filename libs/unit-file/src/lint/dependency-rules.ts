@@ -1,31 +1,44 @@
 /** Dependencies: UF080 to UF090. Rules: docs/rules/unit-files.md §9. */
-import { isUnitName, parseUnitName, unitTypes } from '../names/unit-name.ts'
-import { plainRawWords } from '../syntax/words.ts'
+
+import { isUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
+import { plainRawWords, wordList, wordSet } from '../syntax/words.ts'
 import { typeSectionOf } from '../systemd/read-systemd.ts'
-import type { LintContext, LintFix, RuleFinding } from './finding.ts'
+import { byPosition } from './collector.ts'
+import type { LintContext, LintFix, LintRange, RuleFinding, SetFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
   dependenciesOf,
+  dependencyNames,
   installTargetsOf,
   isOn,
   type LintedAssignment,
+  type LintedFile,
   type LintedUnit,
   lastOf,
   type PlacedName,
   settingOf,
 } from './linted-unit.ts'
 import { dependsOn, type OrderEdge, orderOf } from './order.ts'
-import { fix, insertBelow, keyRange, removeBlock, replaceRange, replaceValue, valueRange } from './place.ts'
+import {
+  addLineFix,
+  atValue,
+  fix,
+  keyRange,
+  lineRange,
+  removeBlock,
+  replaceRange,
+  replaceValue,
+  startOfFile,
+  valueRange,
+  writeFix,
+} from './place.ts'
 import { placedWords, wordRange } from './placed-words.ts'
-import type { LintedSet, LintRule } from './rule.ts'
+import type { LintedSet, LintRules } from './rule.ts'
 
-/** Targets that people name without their suffix. */
-const wellKnownTargets = new Set(
-  `basic default emergency getty graphical local-fs multi-user network network-online network-pre nss-lookup
-   nss-user-lookup remote-fs rescue rpcbind shutdown sockets swap sysinit time-set time-sync timers umount`.split(
-    /\s+/,
-  ),
-)
+/** Targets that users often name without their suffix. */
+const wellKnownTargets = wordSet(`basic default emergency getty graphical local-fs multi-user network network-online
+  network-pre nss-lookup nss-user-lookup remote-fs rescue rpcbind shutdown sockets swap sysinit time-set time-sync timers
+  umount`)
 
 function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, value, option, path } of unit.assignments) {
@@ -47,10 +60,7 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
       if (!name.ok || isUnitName(name.value)) continue
       const range = wordRange(placed)
       if (/["',]/.test(word)) {
-        const words = value
-          .replaceAll(/["']/g, ' ')
-          .split(/[\s,]+/)
-          .filter((part) => part !== '')
+        const words = wordList(value.replaceAll(/["',]/g, ' '))
         const better = words.join(' ')
         const isWhole = words.every((part) => isUnitName(part) || part.includes('%'))
         yield {
@@ -75,24 +85,11 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
             : word.includes('.') || !isUnitName(`${word}.service`)
               ? `add the type of the unit: .${unitTypes.slice(0, 4).join(', .')} …; escape other characters`
               : `write ${word}.service, or another type`,
-        fix: suffixed === undefined ? undefined : fix(`write ${suffixed}`, replaceRange(range, suffixed)),
+        fix: writeFix(range, suffixed),
       }
     }
   }
 }
-
-const inFile = ({ assignment, range }: PlacedName): Pick<RuleFinding, 'range' | 'path'> => ({
-  range,
-  path: assignment.path,
-})
-
-/** A fix that adds an ordering or requirement on a new line below the given assignment. */
-const addBelow = (assignment: LintedAssignment, key: string, name: string): LintFix =>
-  fix(`add ${key}=${name}`, insertBelow(assignment.block, `${key}=${name}`))
-
-/** The unit names in the given dependency lists. */
-const namesIn = (unit: LintedUnit, ...keys: readonly string[]): ReadonlySet<string> =>
-  new Set(dependenciesOf(unit, ...keys).map(({ loaded }) => loaded))
 
 /** Whether systemd implicitly orders `name` before a unit that requires it. */
 function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
@@ -113,7 +110,7 @@ function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
 }
 
 function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
-  const ordered = namesIn(unit, 'After', 'Before')
+  const ordered = dependencyNames(unit, 'After', 'Before')
   const own = unit.loadedName ?? unit.name
   const isHere = (name: string): boolean => set.units.some(({ loadedName }) => loadedName === name)
   for (const dependency of dependenciesOf(unit, 'Requires', 'BindsTo')) {
@@ -125,11 +122,11 @@ function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet):
     if (dependsOn(set, loaded, own)) continue
     yield {
       id: 'UF082',
-      ...inFile(dependency),
+      ...dependency.at,
       message: `${assignment.key}=${written} without After=: both start at once, and a failure of ${written} is not noticed`,
       remedy: `add After=${written}`,
       // No fix for a unit outside the linted files: its ordering is unknown, so the fix could create a cycle.
-      fix: isHere(loaded) ? addBelow(assignment, 'After', written) : undefined,
+      fix: isHere(loaded) ? addLineFix(assignment.block, `After=${written}`) : undefined,
     }
   }
 }
@@ -143,20 +140,20 @@ function* networks(unit: LintedUnit): Iterable<RuleFinding> {
   )
   const ordered = after.find(({ loaded }) => loaded === online)
   // A unit that sets up the network is ordered before it.
-  const isBefore = [...namesIn(unit, 'Before')].some((name) => name.startsWith('network'))
+  const isBefore = [...dependencyNames(unit, 'Before')].some((name) => name.startsWith('network'))
   if (wanted !== undefined && ordered === undefined && !isBefore) {
     yield {
       id: 'UF083',
-      ...inFile(wanted),
+      ...wanted.at,
       message: `${wanted.assignment.key}=${online} without After=: the unit does not wait for the network`,
       remedy: `add After=${online}`,
-      fix: addBelow(wanted.assignment, 'After', online),
+      fix: addLineFix(wanted.assignment.block, `After=${online}`),
     }
   }
   if (ordered !== undefined && wanted === undefined) {
     yield {
       id: 'UF083',
-      ...inFile(ordered),
+      ...ordered.at,
       message: `After=${online} without Wants=: nothing may start it, and then the unit does not wait`,
       remedy: `add Wants=${online} where the unit needs the network`,
     }
@@ -165,7 +162,7 @@ function* networks(unit: LintedUnit): Iterable<RuleFinding> {
   if (unit.type === 'service' && offline !== undefined && ordered === undefined) {
     yield {
       id: 'UF084',
-      ...inFile(offline),
+      ...offline.at,
       message: 'After=network.target does not wait for an address: interfaces may have none yet',
       remedy: `where the network is needed at start, write Wants=${online} and After=${online}`,
     }
@@ -179,19 +176,19 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
     if (loaded !== unit.loadedName || assignment.key === 'JoinsNamespaceOf') continue
     yield {
       id: 'UF085',
-      ...inFile(dependency),
+      ...dependency.at,
       message: `${assignment.key}=${written}: the unit depends on itself, and systemd drops that`,
       remedy: 'remove the name',
       fix: removeName(dependency),
     }
   }
-  const conflicts = namesIn(unit, 'Conflicts')
+  const conflicts = dependencyNames(unit, 'Conflicts')
   for (const dependency of dependenciesOf(unit, 'Wants', 'Requires', 'BindsTo', 'Requisite', 'Upholds')) {
     const { written, loaded, assignment } = dependency
     if (!conflicts.has(loaded)) continue
     yield {
       id: 'UF087',
-      ...inFile(dependency),
+      ...dependency.at,
       message: `${written} is in ${assignment.key}= and in Conflicts=: starting one stops the other`,
       remedy: 'remove it from one of them',
     }
@@ -203,7 +200,7 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
     if (!isOn(unit, 'Unit', 'DefaultDependencies', true)) continue
     yield {
       id: 'UF090',
-      ...inFile(dependency),
+      ...dependency.at,
       message: `${name} starts the unit and waits for it, and After=${name} makes the unit wait for ${name}`,
       remedy: 'remove it from After=',
       fix: removeName(dependency),
@@ -212,20 +209,17 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
 }
 
 /** A fix that removes the name from its assignment, or the whole assignment if it is the only name. */
-function removeName({ assignment, range }: PlacedName): LintFix {
+function removeName({ assignment, at }: PlacedName): LintFix {
   const { block, value } = assignment
   const words = placedWords(block, plainRawWords)
-  const index = words.findIndex((word) => {
-    const { start } = wordRange(word)
-    return start.line === range.start.line && start.column === range.start.column
-  })
+  const index = words.findIndex((word) => byPosition({ range: wordRange(word) }, at) === 0)
   if (words.length < 2 || index === -1) return fix(`remove ${assignment.key}=${value}`, removeBlock(block))
   const [from, to] =
     index === 0 ? [0, words[1]?.from ?? 0] : [words[index - 1]?.to ?? 0, words[index]?.to ?? value.length]
   return fix(`remove the name from ${assignment.key}=`, replaceRange(valueRange(block, from, to), ''))
 }
 
-function* cycles(set: LintedSet): Iterable<RuleFinding & { readonly path: string }> {
+function* cycles(set: LintedSet): Iterable<SetFinding> {
   const edges = orderOf(set)
   const done = new Set<string>()
   for (const start of edges.keys()) {
@@ -236,8 +230,7 @@ function* cycles(set: LintedSet): Iterable<RuleFinding & { readonly path: string
     const steps = cycle.map(({ unit, name }) => `${unit.name} ${name.assignment.key}=${name.written}`)
     yield {
       id: 'UF086',
-      range: last.name.range,
-      path: last.name.assignment.path,
+      ...last.name.at,
       message: `ordering cycle: ${steps.join(', ')}`,
       remedy: 'remove one of them; at start systemd breaks the cycle by skipping a unit',
     }
@@ -277,21 +270,16 @@ function cycleFrom(
   return undefined
 }
 
-function* missingUnits(
-  { units, names }: LintedSet,
-  { unitExists }: LintContext,
-): Iterable<RuleFinding & { readonly path: string }> {
+function* missingUnits({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
   if (unitExists === undefined) return
   for (const unit of units) {
     if (unit.parts?.kind === 'template') continue
-    for (const { loaded: name, assignment, range } of dependenciesOf(unit, 'Requires', 'BindsTo', 'Requisite')) {
-      const parts = parseUnitName(name)
-      if (!parts.ok || /\.(?:slice|device|mount|swap|automount|scope)$/.test(name) || names.has(name)) continue
+    for (const { loaded: name, at } of dependenciesOf(unit, 'Requires', 'BindsTo', 'Requisite')) {
+      if (!isUnitName(name) || /\.(?:slice|device|mount|swap|automount|scope)$/.test(name)) continue
       if (containsUnit(name, names) || unitExists(name) !== false) continue
       yield {
         id: 'UF089',
-        range,
-        path: assignment.path,
+        ...at,
         message: `there is no unit ${name}, and ${unit.name} cannot start without it`,
         remedy: 'create it, or remove the name',
       }
@@ -300,16 +288,10 @@ function* missingUnits(
 }
 
 /** Whether a unit is among the files, by itself or as an instance of a template. */
-export function containsUnit(name: string, names: ReadonlySet<string>): boolean {
-  if (names.has(name)) return true
-  const parts = parseUnitName(name)
-  return parts.ok && parts.value.kind === 'instance' && names.has(`${parts.value.prefix}@.${parts.value.type}`)
-}
+export const containsUnit = (name: string, names: ReadonlySet<string>): boolean =>
+  names.has(name) || names.has(templateOf(name) ?? name)
 
-function* triggered(
-  { units, names }: LintedSet,
-  { unitExists }: LintContext,
-): Iterable<RuleFinding & { readonly path: string }> {
+function* triggered({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
   for (const unit of units) {
     const { main } = unit
     const trigger = triggerOf(unit)
@@ -321,8 +303,7 @@ function* triggered(
     const isMissing = unitExists?.(loaded) === false
     yield {
       id: accepts ? 'UF105' : 'UF102',
-      range: given === undefined ? keyRangeOfFirst(unit) : valueRange(given.block),
-      path: given?.path ?? main.path,
+      ...(given === undefined ? { path: main.path, range: firstHeaderRange(main) } : atValue(given)),
       message: accepts
         ? `Accept=yes needs a template for its connections: there is no ${written}`
         : isMissing
@@ -363,19 +344,13 @@ export function triggerOf(unit: LintedUnit): Trigger | undefined {
   return loaded.ok ? { written: given.value, loaded: loaded.value, given, isForEach } : undefined
 }
 
-function keyRangeOfFirst({ main }: LintedUnit): RuleFinding['range'] {
-  const block = main?.source.blocks.find(({ kind }) => kind === 'header')
-  const line = block?.line ?? 1
-  return { start: { line, column: 1 }, end: { line, column: 1 + (block?.lines[0]?.text.length ?? 0) } }
+function firstHeaderRange({ source }: LintedFile): LintRange {
+  const header = source.blocks.find(({ kind }) => kind === 'header')
+  return header === undefined ? startOfFile : lineRange(header, 0)
 }
 
 /** The lint rules for dependencies, within one unit and across units. */
-export const dependencyRules: readonly LintRule[] = [
-  { kind: 'unit', ids: ['UF080', 'UF081', 'UF088'], check: badNames },
-  { kind: 'unit', ids: ['UF082'], check: missingOrder },
-  { kind: 'unit', ids: ['UF083', 'UF084'], check: networks },
-  { kind: 'unit', ids: ['UF085', 'UF087', 'UF090'], check: contradictions },
-  { kind: 'set', ids: ['UF086'], check: cycles },
-  { kind: 'set', ids: ['UF089'], check: missingUnits },
-  { kind: 'set', ids: ['UF102', 'UF105'], check: triggered },
-]
+export const dependencyRules: LintRules = {
+  unit: [badNames, missingOrder, networks, contradictions],
+  set: [cycles, missingUnits, triggered],
+}

@@ -1,11 +1,12 @@
 /** Names, modes and drop-ins: UF106 to UF110. Rules: docs/rules/unit-files.md §5, §7. */
+
 import { checkUnitName } from '../fleet/read-unit.ts'
 import { parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { systemSearchPath } from '../systemd/unit-search-path.ts'
-import type { RuleFinding } from './finding.ts'
+import type { RuleFinding, SetFinding } from './finding.ts'
 import { type LintedFile, type LintedUnit, settingOf } from './linted-unit.ts'
 import { fix, insertAbove, keyRange, startOfFile } from './place.ts'
-import type { LintedSet, LintRule } from './rule.ts'
+import type { LintedSet, LintRules } from './rule.ts'
 
 function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable<RuleFinding> {
   if (role === 'unit') {
@@ -56,13 +57,10 @@ function* modes({ mode, path }: LintedFile): Iterable<RuleFinding> {
 
 function* secondCommands(unit: LintedUnit): Iterable<RuleFinding> {
   if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
-  const hasCommand = (file: LintedFile | undefined): boolean =>
-    file?.assignments.some(({ key, value }) => key === 'ExecStart' && value !== '') === true
+  if (unit.main?.assignments.some(({ key, value }) => key === 'ExecStart' && value !== '') === false) return
   for (const dropIn of unit.dropIns) {
-    const commands = dropIn.assignments.filter(({ section, key }) => section === 'Service' && key === 'ExecStart')
-    const [first] = commands
+    const first = dropIn.assignments.find(({ section, key }) => section === 'Service' && key === 'ExecStart')
     if (first === undefined || first.value === '') continue
-    if (unit.main !== undefined && !hasCommand(unit.main)) continue
     yield {
       id: 'UF109',
       range: keyRange(first.block),
@@ -83,15 +81,15 @@ function rankOf(path: string): number | undefined {
   return rank === -1 ? undefined : rank
 }
 
-function* hiddenDropIns({ files }: LintedSet): Iterable<RuleFinding & { readonly path: string }> {
+function* hiddenDropIns({ files }: LintedSet): Iterable<SetFinding> {
   const dropIns = files.filter(({ role }) => role === 'drop-in')
   for (const hidden of dropIns) {
     const rank = rankOf(hidden.path)
-    const higher = dropIns.find((other) => {
-      if (other === hidden || other.fileName !== hidden.fileName || other.unitName !== hidden.unitName) return false
-      const otherRank = rankOf(other.path)
-      return rank !== undefined && otherRank !== undefined && otherRank < rank
-    })
+    if (rank === undefined) continue
+    const higher = dropIns.find(
+      ({ fileName, unitName, path }) =>
+        fileName === hidden.fileName && unitName === hidden.unitName && (rankOf(path) ?? rank) < rank,
+    )
     if (higher === undefined) continue
     yield {
       id: 'UF110',
@@ -104,9 +102,4 @@ function* hiddenDropIns({ files }: LintedSet): Iterable<RuleFinding & { readonly
 }
 
 /** The lint rules for file names, modes and locations. */
-export const fileRules: readonly LintRule[] = [
-  { kind: 'file', ids: ['UF106', 'UF108'], check: names },
-  { kind: 'file', ids: ['UF107'], check: modes },
-  { kind: 'unit', ids: ['UF109'], check: secondCommands },
-  { kind: 'set', ids: ['UF110'], check: hiddenDropIns },
-]
+export const fileRules: LintRules = { file: [names, modes], unit: [secondCommands], set: [hiddenDropIns] }

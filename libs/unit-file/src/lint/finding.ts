@@ -55,14 +55,13 @@ export type LintContext = {
 }
 
 /** A finding as a rule reports it, before the default severity and the path are filled in. */
-export type RuleFinding = {
+export type RuleFinding = Pick<LintFinding, 'range' | 'message' | 'remedy' | 'fix'> & {
   readonly id: LintId
-  readonly range: LintRange
-  readonly message: string
-  readonly remedy: string
-  readonly fix?: LintFix | undefined
   /** Set to lower the catalogue's severity. */
   readonly severity?: 'warning' | 'info' | undefined
   /** Set if the finding is in another file than the one being checked. */
   readonly path?: string | undefined
 }
+
+/** A finding of a rule that checks all files together, and so must name the file. */
+export type SetFinding = RuleFinding & { readonly path: string }

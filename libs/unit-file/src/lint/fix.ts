@@ -1,7 +1,7 @@
 /** Fixes applied to a text. */
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type Position, splitLines } from '../syntax/source.ts'
-import type { LintFinding, TextEdit } from './finding.ts'
+import type { LintFinding } from './finding.ts'
 
 /** A text with fixes in it. */
 export type FixedText = {
@@ -16,11 +16,15 @@ export type FixedText = {
  */
 export function applyFixes(given: string | Uint8Array, findings: readonly LintFinding[]): FixedText {
   const text = typeof given === 'string' ? given : decodeBytes(given)
-  const offsets = lineOffsets(text)
+  const offsetOf = offsetsIn(text)
   const taken: Placed[] = []
   const applied: LintFinding[] = []
   for (const finding of findings) {
-    const edits = finding.fix?.edits.map((edit) => placed(edit, text, offsets))
+    const edits = finding.fix?.edits.map(({ range, text }) => ({
+      from: offsetOf(range.start),
+      to: offsetOf(range.end),
+      text,
+    }))
     if (edits === undefined || edits.some((edit) => taken.some((other) => overlap(edit, other)))) continue
     for (const edit of edits) taken.push(edit)
     applied.push(finding)
@@ -34,31 +38,12 @@ export function applyFixes(given: string | Uint8Array, findings: readonly LintFi
 
 type Placed = { readonly from: number; readonly to: number; readonly text: string }
 
-const placed = ({ range, text: replacement }: TextEdit, text: string, offsets: readonly number[]): Placed => ({
-  from: offsetOf(range.start, text, offsets),
-  to: offsetOf(range.end, text, offsets),
-  text: replacement,
-})
-
-/** Where lines start. */
-function lineOffsets(text: string): readonly number[] {
-  const offsets: number[] = []
-  let offset = 0
-  for (const line of splitLines(text)) {
-    offsets.push(offset)
-    offset += line.text.length + line.end.length
-  }
-  return offsets
+/** Returns a function that converts a position to an offset in the text. */
+function offsetsIn(text: string): (position: Position) => number {
+  const starts = [0]
+  for (const line of splitLines(text)) starts.push((starts.at(-1) ?? 0) + line.text.length + line.end.length)
+  return ({ line, column }) => Math.min((starts[line - 1] ?? text.length) + column - 1, text.length)
 }
 
-const offsetOf = ({ line, column }: Position, text: string, offsets: readonly number[]): number => {
-  const start = offsets[line - 1]
-  return start === undefined ? text.length : Math.min(start + column - 1, text.length)
-}
-
-/** Overlapping edits conflict, because the result would depend on their order. */
-const overlap = (one: Placed, other: Placed): boolean =>
-  one.from === other.from ||
-  (one.from < other.to && other.from < one.to) ||
-  one.to === other.from ||
-  other.to === one.from
+/** Edits that overlap or touch conflict, because the result would depend on their order. */
+const overlap = (one: Placed, other: Placed): boolean => one.from <= other.to && other.from <= one.to

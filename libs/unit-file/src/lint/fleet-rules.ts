@@ -1,21 +1,30 @@
 /** Lint rules for units in a cluster: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
+
 import { defaultGraceMs, graceMsOf, isStopTimeout, namedContainer } from '../fleet/at-most-one.ts'
-import { type FleetRequirements, fleetKeys } from '../fleet/fleet-options.ts'
+import { knownFleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { optionOf } from '../fleet/read-options.ts'
 import { sizeProblems } from '../fleet/read-unit.ts'
 import { checkRequirements, hasAtMostOne, readRequirements } from '../fleet/requirements.ts'
-import { parseUnitName } from '../names/unit-name.ts'
+import { isUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { typeSectionOf } from '../systemd/read-systemd.ts'
 import { containerRuns, runOption } from '../values/container-run.ts'
 import { containsUnit, triggerOf } from './dependency-rules.ts'
-import type { LintContext, RuleFinding } from './finding.ts'
-import { dependenciesOf, isOn, type LintedFile, type LintedUnit, lastOf, serviceTypeOf } from './linted-unit.ts'
+import type { LintContext, RuleFinding, SetFinding } from './finding.ts'
+import {
+  dependencyNames,
+  isOn,
+  type LintedFile,
+  type LintedUnit,
+  lastHeader,
+  lastOf,
+  serviceTypeOf,
+} from './linted-unit.ts'
 import { dependsOn } from './order.ts'
-import { fix, insertBelow, keyRange, replaceRange, startOfFile, valueRange } from './place.ts'
-import type { LintedSet, LintRule } from './rule.ts'
+import { atValue, fix, insertBelow, keyRange, startOfFile, valueRange, writeFix } from './place.ts'
+import type { LintedSet, LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
 /** An assignment in [X-Fleet], and its file. */
@@ -37,12 +46,6 @@ const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] 
 /** The [X-Fleet] options of a unit. */
 export const fleetOptionsOf = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
 
-/** The unit's requirements when it has this name, which for a template is the name of an instance. */
-export const requirementsUnderName = (unit: LintedUnit, name: string): FleetRequirements =>
-  readRequirements(name, fleetOptionsOf(unit))
-
-const knownKeys: readonly string[] = Object.values(fleetKeys).flat()
-
 function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
   const all = requirementsIn(unit)
   const options = optionsOf(all)
@@ -50,7 +53,7 @@ function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
     const found = all[options.indexOf(option)]
     if (found === undefined) continue
     const { block, path } = found
-    const nearest = kind === 'unknown-key' ? suggestWord(option.name, knownKeys) : undefined
+    const nearest = kind === 'unknown-key' ? suggestWord(option.name, knownFleetKeys) : undefined
     const range = kind === 'unknown-key' ? keyRange(block) : valueRange(block)
     yield {
       id: 'UF112',
@@ -59,7 +62,7 @@ function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
       message,
       remedy: nearest === undefined ? remedy : `write ${nearest}=`,
       severity: severity === 'warning' && kind !== 'unknown-key' ? severity : undefined,
-      fix: nearest === undefined ? undefined : fix(`write ${nearest}=`, replaceRange(range, nearest)),
+      fix: writeFix(range, nearest, '='),
     }
   }
 }
@@ -77,47 +80,33 @@ function* sizes({ main, dropIns, name }: LintedUnit): Iterable<RuleFinding> {
 
 function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
   const name = unit.loadedName ?? unit.name
-  const said = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
-  if (said === undefined || !hasAtMostOne(name, fleetOptionsOf(unit))) return
-  const at = ({ block, path }: Requirement, message: string, remedy: string): RuleFinding => ({
-    id: 'UF130',
-    range: valueRange(block),
-    path,
-    message,
-    remedy,
-  })
+  const setting = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
+  if (setting === undefined || !hasAtMostOne(name, fleetOptionsOf(unit))) return
   if (unit.type !== 'service') {
-    yield at(
-      said,
-      `AtMostOne= stops ${unit.name}, but no service that it starts or that uses it`,
-      'write AtMostOne=true in that service',
-    )
+    const message = `AtMostOne= stops ${unit.name}, but no service that it starts or that uses it`
+    yield { id: 'UF130', ...atValue(setting), message, remedy: 'write AtMostOne=true in that service' }
     return
   }
   const mode = lastOf(unit, 'Service', 'KillMode')
   if (mode?.value === 'process' || mode?.value === 'none') {
-    yield at(
-      mode,
-      `KillMode=${mode.value} leaves processes behind, in spite of AtMostOne=`,
-      'remove it, or write KillMode=mixed',
-    )
+    const message = `KillMode=${mode.value} leaves processes behind, in spite of AtMostOne=`
+    yield { id: 'UF130', ...atValue(mode), message, remedy: 'remove it, or write KillMode=mixed' }
   }
   const timeout = unit.assignments.findLast(({ key }) => isStopTimeout(key))
   if (timeout !== undefined && graceMsOf(timeout.value) === undefined) {
-    yield at(
-      timeout,
-      `AtMostOne= cannot wait without a limit: a machine that loses the cluster kills ${unit.name} ${defaultGraceMs / 1000} s after it began to stop`,
-      'write the time that it needs, such as TimeoutStopSec=30',
-    )
+    const message = `AtMostOne= cannot wait without a limit: a machine that loses the cluster kills ${unit.name} ${defaultGraceMs / 1000} s after it began to stop`
+    yield {
+      id: 'UF130',
+      ...atValue(timeout),
+      message,
+      remedy: 'write the time that it needs, such as TimeoutStopSec=30',
+    }
   }
   for (const command of unit.assignments.filter(({ key }) => key.startsWith('ExecStart'))) {
     const outside = containerRuns(command.value).filter((run) => runOption(run, 'cgroups') !== 'split')
     if (outside.every((run) => namedContainer(name, run) !== undefined)) continue
-    yield at(
-      command,
-      'AtMostOne= cannot kill a container whose name it does not know',
-      'give it a name without variables, such as --name %p',
-    )
+    const message = 'AtMostOne= cannot kill a container whose name it does not know'
+    yield { id: 'UF130', ...atValue(command), message, remedy: 'give it a name without variables, such as --name %p' }
   }
 }
 
@@ -151,16 +140,12 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
 
 function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
   // A unit with only Wants= is meant to keep running without its peer.
-  const bound = new Set(
-    dependenciesOf(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds').map(
-      ({ loaded }) => loaded,
-    ),
-  )
-  const ordered = new Set(dependenciesOf(unit, 'After', 'Before').map(({ loaded }) => loaded))
-  const anchor = unit.main?.source.blocks.findLast((other) => other.kind === 'header' && other.name === 'Unit')
+  const bound = dependencyNames(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds')
+  const ordered = dependencyNames(unit, 'After', 'Before')
+  const anchor = lastHeader(unit.main, 'Unit')
   for (const { written, loaded, block, path } of peersOf(unit)) {
     // A timer and its service are not meant to stop together.
-    if (bound.has(loaded) || parseUnitName(loaded).ok === false || isOneTrigger(unit, loaded)) continue
+    if (bound.has(loaded) || !isUnitName(loaded) || isOneTrigger(unit, loaded)) continue
     const lines = [`BindsTo=${written}`, ...(ordered.has(loaded) ? [] : [`After=${written}`])]
     const peer = set.units.find((other) => other.loadedName === loaded)
     const isPossible =
@@ -208,9 +193,7 @@ function peersOf(unit: LintedUnit): readonly Peer[] {
   })
 }
 
-type Found = RuleFinding & { readonly path: string }
-
-function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<Found> {
+function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
   const byName = new Map(units.map((unit) => [unit.loadedName ?? unit.name, unit]))
   const reported = new Set<LintedUnit>()
   for (const unit of units) {
@@ -231,8 +214,7 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
     if (own === undefined) continue
     yield {
       id: 'UF114',
-      range: valueRange(own.block),
-      path: own.path,
+      ...atValue(own),
       message: `MachineOf= forms a cycle: ${[...circle, unit].map(({ name }) => name).join(' → ')}; each unit waits for the next, and none is placed`,
       remedy: 'let one of them be placed by itself',
     }
@@ -261,7 +243,7 @@ function findMachineOfCycle(
 /** Whether a glob targets instances of this unit's own prefix. */
 const isOfItsKind = (glob: string, { parts }: LintedUnit): boolean => glob.startsWith(`${parts?.prefix ?? ''}@`)
 
-function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Iterable<Found> {
+function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
   for (const unit of units) {
     for (const requirement of requirementsIn(unit)) {
       const globsFor = (name: string): readonly string[] => {
@@ -272,12 +254,10 @@ function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Ite
       for (const [index, glob] of globsFor(unit.loadedName ?? unit.name).entries()) {
         if (isOfItsKind(glob, unit) || units.some((other) => matches(glob, other)) || unitExists?.(glob) === true)
           continue
-        const { block, path } = requirement
         yield {
           id: 'UF116',
-          range: valueRange(block),
-          path,
-          message: `${block.key}=${written[index]} matches none of the units`,
+          ...atValue(requirement),
+          message: `${requirement.block.key}=${written[index]} matches none of the units`,
           remedy: 'correct the pattern: it is matched with whole names, such as web@*.service',
         }
       }
@@ -293,14 +273,11 @@ function matches(glob: string, { name, parts }: LintedUnit): boolean {
   return ['1', 'i', instance].some((text) => matchGlob(glob, `${parts.prefix}@${text}.${parts.type}`))
 }
 
-function* unusedTemplates({ units, files }: LintedSet): Iterable<Found> {
+function* unusedTemplates({ units, files }: LintedSet): Iterable<SetFinding> {
   const asked = new Set(files.flatMap(({ source }) => source.blocks.flatMap(instancesIn)))
-  const given = new Set(
-    units.flatMap(({ parts }) => (parts?.kind === 'instance' ? [`${parts.prefix}@.${parts.type}`] : [])),
-  )
+  for (const { parts } of units) if (parts?.kind === 'instance') asked.add(`${parts.prefix}@.${parts.type}`)
   for (const unit of units) {
-    if (unit.parts?.kind !== 'template' || unit.main === undefined || asked.has(unit.name) || given.has(unit.name))
-      continue
+    if (unit.parts?.kind !== 'template' || unit.main === undefined || asked.has(unit.name)) continue
     if (isStartedOtherwise(unit, units)) continue
     yield {
       id: 'UF117',
@@ -327,13 +304,7 @@ function instancesIn(block: LintedFile['source']['blocks'][number]): readonly st
 }
 
 /** The lint rules for [X-Fleet] and for units in a cluster. */
-export const fleetRules: readonly LintRule[] = [
-  { kind: 'unit', ids: ['UF016'], check: sizes },
-  { kind: 'unit', ids: ['UF112'], check: requirements },
-  { kind: 'unit', ids: ['UF113'], check: unpinnedPaths },
-  { kind: 'unit', ids: ['UF130'], check: atMostOne },
-  { kind: 'unit', ids: ['UF118'], check: sidekicks },
-  { kind: 'set', ids: ['UF114', 'UF115'], check: peers },
-  { kind: 'set', ids: ['UF116'], check: unmatchedGlobs },
-  { kind: 'set', ids: ['UF117'], check: unusedTemplates },
-]
+export const fleetRules: LintRules = {
+  unit: [sizes, requirements, unpinnedPaths, atMostOne, sidekicks],
+  set: [peers, unmatchedGlobs, unusedTemplates],
+}

@@ -2,9 +2,11 @@
  * The linter. It parses each file once and runs the rules per file, per unit, and over all units. Rules:
  * docs/rules/unit-lint.md; catalogue.ts has the list.
  */
+
+import { groupBy } from '@cluster/prelude'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
-import { catalogueEntry } from './catalogue.ts'
-import { createCollector, type LintOmission } from './collector.ts'
+import { lintCatalogue } from './catalogue.ts'
+import { byPosition, createCollector, type LintOmission } from './collector.ts'
 import { colocationRules } from './colocation-rules.ts'
 import { commandRules } from './command-rules.ts'
 import { containerRules } from './container-rules.ts'
@@ -13,25 +15,25 @@ import { fileRules } from './file-rules.ts'
 import type { LintContext, LintFile, LintFinding, RuleFinding } from './finding.ts'
 import { applyFixes } from './fix.ts'
 import { fleetRules } from './fleet-rules.ts'
-import { type LintedFile, type LintedUnit, lintedFile, lintedUnit } from './linted-unit.ts'
+import { filesOf, type LintedFile, type LintedUnit, lintedFile, lintedUnit } from './linted-unit.ts'
 import { lookalikeRules } from './lookalike-rules.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 import { serviceRules } from './service-rules.ts'
 import { syntaxRules } from './syntax-rules.ts'
 import { valueRules } from './value-rules.ts'
 
 /** Every rule, by family. */
-export const lintRules: readonly LintRule[] = [
-  ...syntaxRules,
-  ...lookalikeRules,
-  ...valueRules,
-  ...commandRules,
-  ...containerRules,
-  ...serviceRules,
-  ...dependencyRules,
-  ...fileRules,
-  ...fleetRules,
-  ...colocationRules,
+const topics: readonly LintRules[] = [
+  syntaxRules,
+  lookalikeRules,
+  valueRules,
+  commandRules,
+  containerRules,
+  serviceRules,
+  dependencyRules,
+  fileRules,
+  fleetRules,
+  colocationRules,
 ]
 
 /**
@@ -107,78 +109,51 @@ function reportOn(
     }
   }
   const units = unitsOf(files)
-  const whole = units.all.filter(({ main }) => main !== undefined)
+  const whole = units.filter(({ main }) => main !== undefined)
   const set = { units: whole, files, names: new Set(whole.map(({ name }) => name)) }
-  for (const [file, unit] of units.byFile) {
-    for (const rule of lintRules) {
-      if (rule.kind === 'file') collect(file.path, rule.check(file, unit, context))
+  for (const unit of units) {
+    for (const file of filesOf(unit)) {
+      for (const topic of topics) for (const check of topic.file ?? []) collect(file.path, check(file, unit, context))
     }
   }
-  for (const unit of units.all) {
-    const path = unit.main?.path ?? unit.dropIns[0]?.path ?? unit.name
-    for (const rule of lintRules) {
-      if (rule.kind === 'unit') collect(path, rule.check(unit, context, set))
-    }
+  for (const unit of units) {
+    const path = filesOf(unit)[0]?.path ?? unit.name
+    for (const topic of topics) for (const check of topic.unit ?? []) collect(path, check(unit, context, set))
   }
-  if (together) {
-    for (const rule of lintRules) {
-      if (rule.kind !== 'set') continue
-      for (const found of rule.check(set, context)) {
-        if (!collector.isFull(found.path)) collector.add(findingOf(found.path, found))
-      }
+  for (const check of together ? topics.flatMap((topic) => topic.set ?? []) : []) {
+    for (const found of check(set, context)) {
+      if (!collector.isFull(found.path)) collector.add(findingOf(found.path, found))
     }
   }
   const order = new Map(files.map(({ path }, index) => [path, index]))
   const findings = [...collector.findings()].sort(
     (one, other) =>
       (order.get(one.path) ?? 0) - (order.get(other.path) ?? 0) ||
-      one.range.start.line - other.range.start.line ||
-      one.range.start.column - other.range.start.column ||
+      byPosition(one, other) ||
       compareBytes(one.id, other.id),
   )
   return { findings, omissions: collector.omissions() }
 }
 
-function findingOf(path: string, { id, range, message, remedy, fix, severity, path: own }: RuleFinding): LintFinding {
-  return {
-    id,
-    severity: severity ?? catalogueEntry(id)?.severity ?? 'error',
-    path: own ?? path,
-    range,
-    message,
-    remedy,
-    ...(fix === undefined ? {} : { fix }),
-  }
+function findingOf(file: string, { id, range, message, remedy, fix, severity, path = file }: RuleFinding): LintFinding {
+  return { id, severity: severity ?? severities.get(id) ?? 'error', path, range, message, remedy, ...(fix && { fix }) }
 }
 
-type Units = { readonly all: readonly LintedUnit[]; readonly byFile: readonly (readonly [LintedFile, LintedUnit])[] }
+const severities = new Map(lintCatalogue.map(({ id, severity }) => [id, severity]))
 
-/** Puts files with the same unit together; drop-ins apply in the order of their names. */
-function unitsOf(files: readonly LintedFile[]): Units {
-  const mains: LintedFile[] = []
-  const dropIns = new Map<string, LintedFile[]>()
-  for (const file of files) {
-    if (file.role === 'unit') mains.push(file)
-    else dropIns.set(file.unitName, [...(dropIns.get(file.unitName) ?? []), file])
+/** Groups the files by unit. Drop-ins apply in the order of their names, to the first main file of that name. */
+function unitsOf(files: readonly LintedFile[]): readonly LintedUnit[] {
+  const dropIns = groupBy(
+    files.filter(({ role }) => role === 'drop-in'),
+    ({ unitName }) => unitName,
+  )
+  const unitOf = (name: string, main?: LintedFile): LintedUnit => {
+    const own = dropIns.get(name)?.sort((one, other) => compareBytes(one.fileName, other.fileName)) ?? []
+    dropIns.delete(name)
+    return lintedUnit(name, main, own)
   }
-  for (const list of dropIns.values()) list.sort((one, other) => compareBytes(one.fileName, other.fileName))
-  const all: LintedUnit[] = []
-  const byFile: [LintedFile, LintedUnit][] = []
-  const taken = new Set<string>()
-  for (const main of mains) {
-    const own = taken.has(main.unitName) ? [] : (dropIns.get(main.unitName) ?? [])
-    taken.add(main.unitName)
-    const unit = lintedUnit(main.unitName, main, own)
-    all.push(unit)
-    for (const file of [main, ...own]) byFile.push([file, unit])
-  }
-  for (const [name, list] of dropIns) {
-    if (taken.has(name)) continue
-    const unit = lintedUnit(name, undefined, list)
-    all.push(unit)
-    for (const file of list) byFile.push([file, unit])
-  }
-  return { all, byFile }
+  const withMain = files.filter(({ role }) => role === 'unit').map((main) => unitOf(main.unitName, main))
+  return [...withMain, ...[...dropIns.keys()].map((name) => unitOf(name))]
 }
 
 /** The files after all rounds of fixing. */

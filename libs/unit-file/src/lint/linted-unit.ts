@@ -1,11 +1,18 @@
 /** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
+import { groupBy } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
 import { anyMachine, expandSpecifiers } from '../names/specifiers.ts'
-import { parseUnitName, type UnitNameParts, type UnitType, unitTypes } from '../names/unit-name.ts'
+import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
-import { type AssignmentBlock, type HeaderBlock, parseUnitFile, type UnitFile } from '../syntax/source.ts'
+import {
+  type AssignmentBlock,
+  type HeaderBlock,
+  parseUnitFile,
+  type UnitFile,
+  type UnitFileBlock,
+} from '../syntax/source.ts'
 import { plainRawWords, wordsUntilError } from '../syntax/words.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import type { ExpandWord } from '../values/exec-line.ts'
@@ -41,8 +48,6 @@ export type LintedFile = {
   /** The file is in one of systemd's own directories, so it is a host unit, not a cluster unit. */
   readonly isInstalled: boolean
   readonly type: UnitType
-  /** Absent if the name is not a valid unit name. */
-  readonly parts?: UnitNameParts | undefined
   readonly assignments: readonly LintedAssignment[]
 }
 
@@ -50,6 +55,7 @@ export type LintedFile = {
 export type LintedUnit = {
   readonly name: string
   readonly type: UnitType
+  /** Absent if the name is not a valid unit name. */
   readonly parts?: UnitNameParts | undefined
   /** Absent where only drop-ins are given. */
   readonly main?: LintedFile | undefined
@@ -67,9 +73,6 @@ export type LintedUnit = {
 const typeOf = (name: string): UnitType =>
   unitTypes.find((type) => name === type || name.endsWith(`.${type}`)) ?? 'service'
 
-/** The unit whose drop-in a path is; absent for a unit itself. */
-export const dropInOwner = (path: string): string | undefined => /(?:^|\/)([^/]+)\.d\/[^/]+$/.exec(path)?.[1]
-
 /** Matches the directories of systemd's search path, under any root. */
 const machineFolder = /(?:^|\/)(?:etc|run|lib)\/systemd\/(?:system|user)(?:\.\w+)?\/(?:[^/]+\.d\/)?[^/]+$/
 
@@ -77,9 +80,8 @@ const machineFolder = /(?:^|\/)(?:etc|run|lib)\/systemd\/(?:system|user)(?:\.\w+
 export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
   const text = typeof given === 'string' ? given : decodeBytes(given)
   const source = parseUnitFile(text)
-  const owner = dropInOwner(path)
+  const owner = /(?:^|\/)([^/]+)\.d\/[^/]+$/.exec(path)?.[1]
   const unitName = owner ?? baseName(path)
-  const parts = parseUnitName(unitName)
   const type = typeOf(unitName)
   const sections = sectionsOf(type)
   const assignments: LintedAssignment[] = []
@@ -100,38 +102,30 @@ export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
     type,
     assignments,
     mode,
-    parts: parts.ok ? parts.value : undefined,
   }
 }
 
 /** Puts the files of one unit together; drop-ins in order of application. */
 export function lintedUnit(name: string, main: LintedFile | undefined, dropIns: readonly LintedFile[]): LintedUnit {
-  const parts = parseUnitName(name)
-  const loadedName = parts.ok
-    ? parts.value.kind === 'template'
-      ? `${parts.value.prefix}@i.${parts.value.type}`
-      : parts.value.name
-    : undefined
-  const assignments = [...(main === undefined ? [] : [main]), ...dropIns].flatMap((file) => file.assignments)
-  const byKey = new Map<string, LintedAssignment[]>()
-  for (const assignment of assignments) {
-    const key = `${assignment.section}.${assignment.key}`
-    const known = byKey.get(key)
-    if (known === undefined) byKey.set(key, [assignment])
-    else known.push(assignment)
-  }
-  return {
-    name,
-    type: typeOf(name),
-    dropIns,
-    assignments,
-    byKey,
-    expand: (word) => expandSpecifiers(loadedName ?? 'a.service', word, anyMachine),
-    main,
-    parts: parts.ok ? parts.value : undefined,
-    loadedName,
-  }
+  const parts = unitNameParts(name)
+  const loadedName = parts?.kind === 'template' ? `${parts.prefix}@i.${parts.type}` : parts?.name
+  const assignments = filesOf({ main, dropIns }).flatMap((file) => file.assignments)
+  const byKey = groupBy(assignments, ({ section, key }) => `${section}.${key}`)
+  const expand: ExpandWord = (word) => expandSpecifiers(loadedName ?? 'a.service', word, anyMachine)
+  return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }
 }
+
+/** The files of a unit, in the order in which they apply. */
+export const filesOf = ({ main, dropIns }: Pick<LintedUnit, 'main' | 'dropIns'>): readonly LintedFile[] =>
+  main === undefined ? dropIns : [main, ...dropIns]
+
+/** The non-empty `Exec…=` assignments of a file or unit. */
+export const commandsOf = ({ assignments }: LintedFile | LintedUnit): readonly LintedAssignment[] =>
+  assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
+
+/** The last header of a section, below which a fix can add a line. */
+export const lastHeader = (file: LintedFile | undefined, section: string): UnitFileBlock | undefined =>
+  file?.source.blocks.findLast((block) => block.kind === 'header' && block.name === section)
 
 /** The value as systemd parses it, with its messages. */
 export const parseAssignmentValue = (
@@ -178,7 +172,8 @@ export type PlacedName = {
   /** The name with specifiers expanded (for a template, with the instance `i`), for comparisons. */
   readonly loaded: string
   readonly assignment: LintedAssignment
-  readonly range: LintRange
+  /** The position of the name, for a finding. */
+  readonly at: { readonly path: string; readonly range: LintRange }
 }
 
 /** The units that a dependency names. */
@@ -187,11 +182,16 @@ export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): re
     valuesOf(unit, 'Unit', key).flatMap((assignment) =>
       placedWords(assignment.block, plainRawWords).flatMap((word) => {
         const loaded = unit.expand(word.word)
-        return loaded.ok ? [{ written: word.word, loaded: loaded.value, assignment, range: wordRange(word) }] : []
+        const at = { path: assignment.path, range: wordRange(word) }
+        return loaded.ok ? [{ written: word.word, loaded: loaded.value, assignment, at }] : []
       }),
     ),
   )
 }
+
+/** The names in the given dependency lists, with specifiers expanded. */
+export const dependencyNames = (unit: LintedUnit, ...keys: readonly string[]): ReadonlySet<string> =>
+  new Set(dependenciesOf(unit, ...keys).map(({ loaded }) => loaded))
 
 /** The units in `WantedBy=` and `RequiredBy=`. */
 export const installTargetsOf = (unit: LintedUnit): readonly string[] =>

@@ -2,6 +2,7 @@
  * UF018: typographic spaces, quotes and dashes pasted from web pages or word processors, which systemd does not
  * recognize.
  */
+
 import { formatCodePoint } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
@@ -12,7 +13,7 @@ import type { LintFix, LintRange, RuleFinding } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
 import { keyRange, rangeIn, replaceRange, valueRange } from './place.ts'
 import { type PlacedWord, placedCommands, placedWords } from './placed-words.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 
 const names: Readonly<Record<string, string>> = {
   '\u00a0': 'a no-break space',
@@ -118,4 +119,4 @@ function repairOf(block: AssignmentBlock, pasted: readonly Pasted[]): LintFix | 
 }
 
 /** The lint rules for look-alike characters. */
-export const lookalikeRules: readonly LintRule[] = [{ kind: 'file', ids: ['UF018'], check: pastedCharacters }]
+export const lookalikeRules: LintRules = { file: [pastedCharacters] }

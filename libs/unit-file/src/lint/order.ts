@@ -1,5 +1,6 @@
 /** The ordering graph (After= and Before=) of the linted units. */
-import { dependenciesOf, type LintedUnit, type PlacedName } from './linted-unit.ts'
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import { dependenciesOf, dependencyNames, type LintedUnit, type PlacedName } from './linted-unit.ts'
 import type { LintedSet } from './rule.ts'
 
 /** `from` starts after `to`, as declared in the file of `unit`. */
@@ -13,30 +14,18 @@ export type OrderEdge = {
 type Edges = ReadonlyMap<string, readonly OrderEdge[]>
 
 /** All ordering edges of a set, indexed by the unit that starts later. */
-export const orderOf = (set: LintedSet): Edges => cached(orders, set, edgesOf)
+export const orderOf = (set: LintedSet): Edges =>
+  getOrCreate(orders, set, () => groupBy(set.units.flatMap(edgesOf), ({ from }) => from))
 
 const orders = new WeakMap<LintedSet, Edges>()
 
-function cached<Key extends object, Value>(known: WeakMap<Key, Value>, key: Key, make: (key: Key) => Value): Value {
-  const found = known.get(key) ?? make(key)
-  known.set(key, found)
-  return found
-}
-
-function edgesOf({ units }: LintedSet): Edges {
-  const edges = new Map<string, OrderEdge[]>()
-  const add = (edge: OrderEdge): void => {
-    const known = edges.get(edge.from)
-    if (known === undefined) edges.set(edge.from, [edge])
-    else known.push(edge)
-  }
-  for (const unit of units) {
-    const own = unit.loadedName
-    if (own === undefined) continue
-    for (const name of dependenciesOf(unit, 'After')) add({ from: own, to: name.loaded, unit, name })
-    for (const name of dependenciesOf(unit, 'Before')) add({ from: name.loaded, to: own, unit, name })
-  }
-  return edges
+function edgesOf(unit: LintedUnit): readonly OrderEdge[] {
+  const own = unit.loadedName
+  if (own === undefined) return []
+  return [
+    ...dependenciesOf(unit, 'After').map((name) => ({ from: own, to: name.loaded, unit, name })),
+    ...dependenciesOf(unit, 'Before').map((name) => ({ from: name.loaded, to: own, unit, name })),
+  ]
 }
 
 /** Bounds the graph search. */
@@ -47,12 +36,12 @@ const stepsMax = 10_000
  * `unit`.
  */
 export function dependsOn(set: LintedSet, unit: string, other: string): boolean {
-  const units = cached(unitsByName, set, ({ units: all }) => new Map(all.map((each) => [each.loadedName, each])))
+  const units = getOrCreate(unitsByName, set, () => new Map(set.units.map((each) => [each.loadedName, each])))
   const seen = new Set([unit])
   const open = [unit]
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     const own = units.get(next)
-    const needed = own === undefined ? [] : dependenciesOf(own, 'Requires', 'BindsTo').map(({ loaded }) => loaded)
+    const needed = own === undefined ? [] : dependencyNames(own, 'Requires', 'BindsTo')
     for (const name of [...(orderOf(set).get(next) ?? []).map(({ to }) => to), ...needed]) {
       if (name === other || seen.size > stepsMax) return true
       if (seen.has(name)) continue

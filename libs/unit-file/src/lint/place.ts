@@ -47,7 +47,7 @@ function partsOf(block: LogicalBlock): readonly Part[] {
 }
 
 /** The file position of an offset in a block's joined, stripped text. */
-export function positionIn(block: LogicalBlock, offset: number): Position {
+function positionIn(block: LogicalBlock, offset: number): Position {
   const parts = partsOf(block)
   // Binary search for the last part that starts at or before the offset.
   let low = 0
@@ -70,29 +70,35 @@ export const rangeIn = (block: LogicalBlock, from: number, to: number): LintRang
   return { start, end: { line: last.line, column: last.column + 1 } }
 }
 
-/** Where the value begins in the text of an assignment. */
-export const valueOffset = (block: AssignmentBlock): number => block.text.length - block.value.length
-
 export const keyRange = (block: AssignmentBlock): LintRange => rangeIn(block, 0, block.key.length)
 
 /** The range of an assignment's value, or of a part of it. For an empty value, the range of the key. */
 export function valueRange(block: AssignmentBlock, from = 0, to = block.value.length): LintRange {
   if (block.value === '') return keyRange(block)
-  const offset = valueOffset(block)
+  const offset = block.text.length - block.value.length
   return rangeIn(block, offset + from, offset + to)
 }
+
+/** The file and range of an assignment's value, for a finding. */
+export const atValue = ({ block, path }: { readonly block: AssignmentBlock; readonly path: string }) => ({
+  path,
+  range: valueRange(block),
+})
+
+/** The range between two offsets of a physical line. */
+export const rangeOnLine = (line: number, from: number, to: number): LintRange => ({
+  start: { line, column: from + 1 },
+  end: { line, column: to + 1 },
+})
 
 export const textRange = (block: LogicalBlock): LintRange => rangeIn(block, 0, block.text.length)
 
 /** The range of a block's physical line at `index`, without its line ending. */
-export function lineRange(block: UnitFileBlock, index: number, from = 0): LintRange {
-  const text = block.lines[index]?.text ?? ''
-  const line = block.line + index
-  return { start: { line, column: from + 1 }, end: { line, column: Math.max(text.length, from) + 1 } }
-}
+export const lineRange = (block: UnitFileBlock, index: number, from = 0): LintRange =>
+  rangeOnLine(block.line + index, from, Math.max(block.lines[index]?.text.length ?? 0, from))
 
 /** The start of the file, for findings without a better position. */
-export const startOfFile: LintRange = { start: { line: 1, column: 1 }, end: { line: 1, column: 1 } }
+export const startOfFile = rangeOnLine(1, 0, 0)
 
 /** An edit that removes all lines of a block, with their line endings. */
 export const removeBlock = (block: UnitFileBlock): TextEdit => ({
@@ -105,13 +111,20 @@ export const fix = (title: string, ...edits: readonly TextEdit[]): LintFix => ({
 
 export const replaceRange = (range: LintRange, text: string): TextEdit => ({ range, text })
 
+/** The fix `write TEXT`, which replaces a range; undefined without a replacement. */
+export const writeFix = (range: LintRange, text: string | undefined, suffix = ''): LintFix | undefined =>
+  text === undefined ? undefined : fix(`write ${text}${suffix}`, replaceRange(range, text))
+
+/** The fix `add LINE`, which inserts a line below a block. */
+export const addLineFix = (block: UnitFileBlock, line: string): LintFix => fix(`add ${line}`, insertBelow(block, line))
+
 /** An edit that replaces a value or a part of it. A part that spans several lines becomes one line. */
 export const replaceValue = (block: AssignmentBlock, text: string, from = 0, to = block.value.length): TextEdit =>
   replaceRange(valueRange(block, from, to), text)
 
 /** An edit that inserts lines above a block. */
 export const insertAbove = (block: UnitFileBlock, text: string): TextEdit => ({
-  range: { start: { line: block.line, column: 1 }, end: { line: block.line, column: 1 } },
+  range: rangeOnLine(block.line, 0, 0),
   text: `${text}\n`.replaceAll('\n', lineEndOf(block)),
 })
 

@@ -22,16 +22,7 @@ export const knownSpecifiers: ReadonlySet<string> = new Set('aAbBCdEfgGhHiIjJlLm
 
 /** The systemd version that introduced each specifier newer than 229. docs/rules/unit-files.md §6. */
 export const specifiersSince: ReadonlyMap<string, number> = new Map(
-  (
-    [
-      [236, 'SCL'],
-      [239, 'jJTVE'],
-      [240, 'gG'],
-      [246, 'aowBWl'],
-      [249, 'AM'],
-      [250, 'qd'],
-      [251, 'yY'],
-      [255, 'D'],
-    ] as const
-  ).flatMap(([version, letters]) => Array.from(letters, (letter) => [letter, version] as const)),
+  Object.entries({ SCL: 236, jJTVE: 239, gG: 240, aowBWl: 246, AM: 249, qd: 250, yY: 251, D: 255 }).flatMap(
+    ([letters, version]) => Array.from(letters, (letter) => [letter, version] as const),
+  ),
 )

@@ -1,5 +1,5 @@
 /** Lint rules for the consistency of a unit's settings: UF040, UF041, UF060 to UF071, UF100 to UF104. */
-import { assert } from '@cluster/prelude'
+
 import { escapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
@@ -10,128 +10,83 @@ import type { UnitRefusal } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
+  filesOf,
   installTargetsOf,
   isOn,
-  type LintedAssignment,
   type LintedUnit,
+  lastHeader,
   lastOf,
   sectionRange,
   serviceTypeOf,
   settingOf,
   valuesOf,
 } from './linted-unit.ts'
-import { fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange, valueRange } from './place.ts'
+import { atValue, fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange } from './place.ts'
 import { placedSpecifiers } from './placed-specifiers.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 
-/** The finding for a unit that systemd refuses to load. */
-type Verdict = {
-  readonly id: LintId
-  /** The finding points at the last of these keys, or else at the unit's own section. */
-  readonly keys: readonly string[]
-  readonly message: Sentence
-  readonly remedy: Sentence
+/** The finding for a unit that systemd refuses. It points at the first of `keys` that is set, or at the section. */
+type Verdict = readonly [id: LintId, keys: readonly string[], message: string, remedy: string]
+
+function verdictOn(unit: LintedUnit, refusal: UnitRefusal): Verdict {
+  const { name, type } = unit
+  switch (refusal) {
+    case 'no-command':
+    case 'no-start-command':
+    case 'no-effect':
+      return ['UF040', ['Type'], `${name} has no command to start, and is refused`, 'add ExecStart=']
+    case 'several-start-commands': {
+      const { length } = valuesOf(unit, 'Service', 'ExecStart')
+      const message = `there are ${length} ExecStart= and the service is not Type=oneshot: it is refused`
+      return ['UF041', ['ExecStart'], message, 'write Type=oneshot, or an empty ExecStart= above the one that counts']
+    }
+    case 'oneshot-restarts': {
+      const message = `Restart=${settingOf(unit, 'Service', 'Restart')} and Type=oneshot exclude each other`
+      return ['UF061', ['Restart'], message, 'write Restart=on-failure']
+    }
+    case 'oneshot-exit-type':
+      return ['UF061', ['ExitType'], 'ExitType=cgroup and Type=oneshot exclude each other', 'leave ExitType= out']
+    case 'no-bus-name':
+      return ['UF060', ['Type'], 'Type=dbus needs the name that the service takes on the bus', 'add BusName=']
+    case 'pam-kill-mode': {
+      const message = 'PAMName= needs KillMode=control-group or mixed; the unit is refused'
+      return ['UF063', ['KillMode'], message, 'write KillMode=mixed']
+    }
+    case 'no-address':
+      return [
+        'UF100',
+        [],
+        `${name} has no address to listen on, and is refused`,
+        'add ListenStream= or another Listen…=',
+      ]
+    case 'accepts-datagrams':
+    case 'accepts-nobody':
+    case 'accepts-for-service': {
+      const message = 'the settings of the socket contradict each other, and it is refused'
+      const remedy =
+        'Accept=yes needs ListenStream= or ListenSequentialPacket=, no Service=, and MaxConnections= above 0'
+      return ['UF100', ['Accept', 'Service', 'MaxConnections'], message, remedy]
+    }
+    case 'no-trigger':
+      return type === 'timer'
+        ? ['UF101', [], `${name} never elapses, and is refused`, 'add OnCalendar=, OnBootSec= or another On…Sec=']
+        : ['UF101', [], `${name} watches no path, and is refused`, 'add PathExists=, PathChanged= or another Path…=']
+    case 'other-path': {
+      const key = type === 'swap' ? 'What' : 'Where'
+      const path = settingOf(unit, typeSectionOf(type), key) ?? ''
+      const escaped = escapePath(path)
+      const newName = escaped.ok ? `${escaped.value}.${type}` : 'its escaped path (systemd-escape --path)'
+      const message = `${key}=${path} is not the path that the name ${name} stands for`
+      return ['UF103', ['Where', 'What'], message, `rename the unit to ${newName}`]
+    }
+    case 'no-source':
+      return ['UF103', ['Where'], `${name} does not say what to mount, and is refused`, 'add What=']
+    case 'automounts-root': {
+      const message = `${name} is refused: the root directory is mounted before any automount unit`
+      return ['UF103', ['Where'], message, 'name another directory']
+    }
+  }
 }
-
-type Sentence = string | ((unit: LintedUnit) => string)
-const sentenceFor = (unit: LintedUnit, sentence: Sentence): string =>
-  typeof sentence === 'string' ? sentence : sentence(unit)
-
-const noCommand: Verdict = {
-  id: 'UF040',
-  keys: ['Type'],
-  message: ({ name }) => `${name} has no command to start, and is refused`,
-  remedy: 'add ExecStart=',
-}
-
-const contradictorySocket: Verdict = {
-  id: 'UF100',
-  keys: ['Accept', 'Service', 'MaxConnections'],
-  message: 'the settings of the socket contradict each other, and it is refused',
-  remedy: 'Accept=yes needs ListenStream= or ListenSequentialPacket=, no Service=, and MaxConnections= above 0',
-}
-
-const verdicts: Readonly<Record<UnitRefusal, Verdict>> = {
-  'no-command': noCommand,
-  'no-start-command': noCommand,
-  'no-effect': noCommand,
-  'several-start-commands': {
-    id: 'UF041',
-    keys: ['ExecStart'],
-    message: (unit) =>
-      `there are ${valuesOf(unit, 'Service', 'ExecStart').length} ExecStart= and the service is not Type=oneshot: it is refused`,
-    remedy: 'write Type=oneshot, or an empty ExecStart= above the one that counts',
-  },
-  'oneshot-restarts': {
-    id: 'UF061',
-    keys: ['Restart'],
-    message: (unit) => `Restart=${settingOf(unit, 'Service', 'Restart')} and Type=oneshot exclude each other`,
-    remedy: 'write Restart=on-failure',
-  },
-  'oneshot-exit-type': {
-    id: 'UF061',
-    keys: ['ExitType'],
-    message: 'ExitType=cgroup and Type=oneshot exclude each other',
-    remedy: 'leave ExitType= out',
-  },
-  'no-bus-name': {
-    id: 'UF060',
-    keys: ['Type'],
-    message: 'Type=dbus needs the name that the service takes on the bus',
-    remedy: 'add BusName=',
-  },
-  'pam-kill-mode': {
-    id: 'UF063',
-    keys: ['KillMode'],
-    message: 'PAMName= needs KillMode=control-group or mixed; the unit is refused',
-    remedy: 'write KillMode=mixed',
-  },
-  'no-address': {
-    id: 'UF100',
-    keys: [],
-    message: ({ name }) => `${name} has no address to listen on, and is refused`,
-    remedy: 'add ListenStream= or another Listen…=',
-  },
-  'accepts-datagrams': contradictorySocket,
-  'accepts-nobody': contradictorySocket,
-  'accepts-for-service': contradictorySocket,
-  'no-trigger': {
-    id: 'UF101',
-    keys: [],
-    message: ({ name, type }) => `${name} ${type === 'timer' ? 'never elapses' : 'watches no path'}, and is refused`,
-    remedy: ({ type }) =>
-      type === 'timer'
-        ? 'add OnCalendar=, OnBootSec= or another On…Sec='
-        : 'add PathExists=, PathChanged= or another Path…=',
-  },
-  'other-path': {
-    id: 'UF103',
-    keys: ['Where', 'What'],
-    message: (unit) =>
-      `${pathKey(unit)}=${pathGiven(unit) ?? ''} is not the path that the name ${unit.name} stands for`,
-    remedy: (unit) => {
-      const path = escapePath(pathGiven(unit) ?? '')
-      return path.ok
-        ? `rename the unit to ${path.value}.${unit.type}`
-        : 'rename the unit to its escaped path (systemd-escape --path)'
-    },
-  },
-  'no-source': {
-    id: 'UF103',
-    keys: ['Where'],
-    message: ({ name }) => `${name} does not say what to mount, and is refused`,
-    remedy: 'add What=',
-  },
-  'automounts-root': {
-    id: 'UF103',
-    keys: ['Where'],
-    message: ({ name }) => `${name} is refused: the root directory is mounted before any automount unit`,
-    remedy: 'name another directory',
-  },
-}
-
-const pathKey = ({ type }: LintedUnit): string => (type === 'swap' ? 'What' : 'Where')
-const pathGiven = (unit: LintedUnit): string | undefined => settingOf(unit, typeSectionOf(unit.type), pathKey(unit))
 
 function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   const { main, loadedName } = unit
@@ -139,14 +94,14 @@ function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   const { refusal } = evaluateUnit(main.text, { unitName: loadedName, dropIns: unit.dropIns })
   // A parse error that stopped loading is reported by another rule.
   if (refusal === undefined) return
-  const { id, keys, message, remedy } = verdicts[refusal]
+  const [id, keys, message, remedy] = verdictOn(unit, refusal)
   const section = typeSectionOf(unit.type)
   const blamed = keys.map((key) => lastOf(unit, section, key)).find((found) => found !== undefined)
   yield {
     id,
     range: blamed === undefined ? sectionRange(main, section) : textRange(blamed.block),
-    message: sentenceFor(unit, message),
-    remedy: sentenceFor(unit, remedy),
+    message,
+    remedy,
     path: blamed?.path,
     fix:
       refusal === 'oneshot-restarts' && blamed !== undefined
@@ -154,11 +109,6 @@ function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
         : undefined,
   }
 }
-
-const at = (assignment: LintedAssignment): Pick<RuleFinding, 'range' | 'path'> => ({
-  range: valueRange(assignment.block),
-  path: assignment.path,
-})
 
 const secondsOf = (unit: LintedUnit, section: string, keys: readonly string[], byDefault: number): number => {
   const found = keys.map((key) => settingOf(unit, section, key)).find((value) => value !== undefined)
@@ -187,7 +137,7 @@ function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (isOff && delay < 1 && restart.value === 'always') {
     yield {
       id: 'UF066',
-      ...at(restart),
+      ...atValue(restart),
       message: `nothing stops Restart=always: the start limit is switched off, and RestartSec= is ${delay} s`,
       remedy: 'write RestartSec=5, or leave the start limit on',
     }
@@ -196,7 +146,7 @@ function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (isOff || written === undefined || delay * burst <= seconds) return
   yield {
     id: 'UF068',
-    ...at(written),
+    ...atValue(written),
     message: `the start limit never applies: ${burst} starts ${delay} s apart take longer than its ${seconds} s`,
     remedy: `leave it if the service should be tried for ever; otherwise write StartLimitIntervalSec=${Math.ceil(delay * burst * 2)} in [Unit]`,
   }
@@ -212,25 +162,26 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
     const isScript = isOn(unit, 'Service', 'RemainAfterExit', false) || !isOn(unit, 'Service', 'GuessMainPID', true)
     yield {
       id: 'UF062',
-      ...at(given),
+      ...atValue(given),
       message: 'Type=forking without PIDFile=: systemd can only guess which process is the main one',
       remedy: 'add PIDFile=, or let the program stay in the foreground with Type=notify or simple',
       severity: isScript ? 'info' : undefined,
     }
   }
-  const starts = valuesOf(unit, 'Service', 'ExecStart')
+  const [start] = valuesOf(unit, 'Service', 'ExecStart')
+  if (start === undefined) return
   const restart = settingOf(unit, 'Service', 'Restart')
-  if (type !== 'oneshot' && starts.length > 0 && (restart === undefined || restart === 'no')) {
+  if (type !== 'oneshot' && (restart === undefined || restart === 'no')) {
     yield {
       id: 'UF067',
-      range: keyRange(starts[0]?.block ?? first(starts).block),
+      range: keyRange(start.block),
       message: `nothing starts ${unit.name} again when it fails`,
       remedy: 'add Restart=on-failure',
     }
   }
   const confined =
     /^(?:User|DynamicUser|Protect\w+|Private\w+|NoNewPrivileges|CapabilityBoundingSet|SystemCallFilter|Restrict\w+|RootDirectory|RootImage|ReadOnlyPaths|InaccessiblePaths)$/
-  if (starts.length > 0 && !unit.assignments.some(({ section, key }) => section === 'Service' && confined.test(key))) {
+  if (!unit.assignments.some(({ section, key }) => section === 'Service' && confined.test(key))) {
     yield {
       id: 'UF069',
       range: sectionRange(main, 'Service'),
@@ -240,19 +191,13 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
-function first<T>(list: readonly T[]): T {
-  const [found] = list
-  assert(found !== undefined, 'a list that was looked at is not empty')
-  return found
-}
-
 function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
   for (const { section, key, block, option, path, value } of unit.assignments) {
     const isMoved = section === 'Service' && option.replacedBy?.endsWith(' in [Unit]') === true
     if (!isMoved) continue
     const instead = option.replacedBy.slice(0, -' in [Unit]'.length)
-    const file = [unit.main, ...unit.dropIns].find((candidate) => candidate?.path === path)
-    const header = file?.source.blocks.findLast((other) => other.kind === 'header' && other.name === 'Unit')
+    const file = filesOf(unit).find((candidate) => candidate.path === path)
+    const header = lastHeader(file, 'Unit')
     const isSet = settingOf(unit, 'Unit', instead) !== undefined
     yield {
       id: 'UF065',
@@ -309,7 +254,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   if (wanted === undefined || !isPlain || settingOf(unit, 'Install', 'DefaultInstance') !== undefined) return
   yield {
     id: 'UF071',
-    ...at(wanted),
+    ...atValue(wanted),
     message: `systemctl enable ${unit.name} fails: there is no instance to enable`,
     remedy: `add DefaultInstance=, or enable ${parts.prefix}@INSTANCE.${parts.type}`,
     // Only a note, because instances are usually enabled by name.
@@ -325,7 +270,7 @@ function* timers(unit: LintedUnit): Iterable<RuleFinding> {
   if (!unit.assignments.some(({ section, key }) => section === 'Timer' && /^On/.test(key))) return
   yield {
     id: 'UF104',
-    ...at(persistent),
+    ...atValue(persistent),
     message: 'Persistent= only applies to OnCalendar=, and there is none',
     remedy: 'leave it out, or use OnCalendar=',
     fix: fix('remove Persistent=', removeBlock(persistent.block)),
@@ -333,11 +278,4 @@ function* timers(unit: LintedUnit): Iterable<RuleFinding> {
 }
 
 /** The lint rules for a unit as a whole. */
-export const serviceRules: readonly LintRule[] = [
-  { kind: 'unit', ids: ['UF040', 'UF041', 'UF060', 'UF061', 'UF063', 'UF100', 'UF101', 'UF103'], check: refusals },
-  { kind: 'unit', ids: ['UF062', 'UF067', 'UF069'], check: serviceTypes },
-  { kind: 'unit', ids: ['UF065'], check: movedKeys },
-  { kind: 'unit', ids: ['UF066', 'UF068'], check: restarts },
-  { kind: 'unit', ids: ['UF070', 'UF071'], check: installs },
-  { kind: 'unit', ids: ['UF104'], check: timers },
-]
+export const serviceRules: LintRules = { unit: [refusals, serviceTypes, movedKeys, restarts, installs, timers] }

@@ -2,38 +2,40 @@
 
 import { type TextProblem, textProblems, truncateForMessage } from '../fleet/text-problems.ts'
 import { unitTypes } from '../names/unit-name.ts'
-import { byteLength, isValidUtf8 } from '../syntax/byte-text.ts'
+import { byteLength, isValidUtf8, validUtf8Length } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
+  endsEscaped,
   type HeaderBlock,
   isComment,
   type JunkBlock,
-  type UnitFile,
+  type PhysicalLine,
+  stripText,
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
 import { isNewerKey, keySince } from './keys-since.ts'
-import { isValidValue, type LintedFile, type LintedUnit } from './linted-unit.ts'
+import { isValidValue, type LintedFile, type LintedUnit, lastHeader } from './linted-unit.ts'
 import { nameOfCharacter } from './lookalike-rules.ts'
 import {
   fix,
   insertBelow,
   keyRange,
   lineRange,
+  rangeOnLine,
   removeBlock,
   replaceRange,
   replaceValue,
   startOfFile,
   textRange,
   valueRange,
+  writeFix,
 } from './place.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
-
-const isBlank = (text: string): boolean => /^[ \t\n\r]*$/.test(text)
 
 const allSections: ReadonlySet<string> = new Set(unitTypes.flatMap((type) => [...sectionsOf(type)]))
 
@@ -74,37 +76,30 @@ function rangeOf({ kind, block, line }: TextProblem): LintRange {
   if (kind === 'misplaced-requirement' && block.kind === 'assignment') return keyRange(block)
   if (kind === 'no-text') {
     const { text = '', end = '' } = block.lines[index] ?? {}
-    const from = end.includes('\0') ? text.length : Math.max(0, cleanLength(text))
-    return { start: { line, column: from + 1 }, end: { line, column: Math.min(from + 1, text.length) + 1 } }
+    const from = end.includes('\0') ? text.length : validUtf8Length(text)
+    return rangeOnLine(line, from, Math.min(from + 1, text.length))
   }
   const isLine =
     /^swallowed/.test(kind) || block.kind === 'comment' || block.kind === 'blank' || block.kind === 'overlong'
   return isLine ? lineRange(block, index) : textRange(block)
 }
 
-/** The length of a text up to its first invalid character. */
-function cleanLength(text: string): number {
-  let length = 0
-  for (const character of text) {
-    if (!isValidUtf8(character)) return length
-    length += character.length
-  }
-  return length
+/** A fix that removes the backslash at the end of a block's line, with the blanks before it. */
+function removeBackslash(block: UnitFileBlock, index: number): LintFix {
+  const kept = block.lines[index]?.text.replace(/[ \t]*\\ ?$/, '') ?? ''
+  return fix('remove the backslash', replaceRange(lineRange(block, index, kept.length), ''))
 }
 
-function fixOf({ kind, block, line }: TextProblem, { source, type }: LintedFile): LintFix | undefined {
-  if (kind === 'misspelt-section' && block?.kind === 'header') {
-    return fix('write [X-Fleet]', replaceRange(textRange(block), '[X-Fleet]'))
-  }
-  if (kind === 'misplaced-requirement' && block?.kind === 'assignment') return movedTo('X-Fleet', block, source)
+function fixOf({ kind, block, line }: TextProblem, file: LintedFile): LintFix | undefined {
+  if (kind === 'misspelt-section' && block?.kind === 'header') return writeFix(textRange(block), '[X-Fleet]')
+  if (kind === 'misplaced-requirement' && block?.kind === 'assignment') return movedTo('X-Fleet', block, file)
   if (block?.kind !== 'junk' && block?.kind !== 'assignment') return undefined
   if (kind === 'swallowed-header' || kind === 'swallowed-key') {
     const open = block.lines.slice(0, line - block.line).findLastIndex(({ text }) => !isComment(text))
-    const text = block.lines[open]?.text ?? ''
-    return fix('remove the backslash', replaceRange(lineRange(block, open, text.replace(/[ \t]*\\$/, '').length), ''))
+    return removeBackslash(block, open)
   }
   if (block.kind !== 'junk') return undefined
-  if (kind === 'broken-header') return wholeHeader(block, sectionsOf(type))
+  if (kind === 'broken-header') return wholeHeader(block, sectionsOf(file.type))
   const [, key, value = ''] = /^([A-Za-z]+)[ \t]*:[ \t]*(.*)$/s.exec(block.text) ?? []
   if (kind !== 'no-equals-sign' || key === undefined || knownOption(block.section ?? '', key) === undefined)
     return undefined
@@ -117,14 +112,12 @@ function wholeHeader(block: JunkBlock, own: ReadonlySet<string>): LintFix | unde
     return fix('put the comment on a line of its own', replaceRange(textRange(block), `${comment}\n${closed}`))
   }
   const name = /^\[([A-Za-z-]+)$/.exec(block.text)?.[1]
-  return name === undefined || !(own.has(name) || name === 'X-Fleet')
-    ? undefined
-    : fix(`write [${name}]`, replaceRange(textRange(block), `[${name}]`))
+  return own.has(name ?? '') || name === 'X-Fleet' ? writeFix(textRange(block), `[${name}]`) : undefined
 }
 
 /** A fix that moves an assignment below the last header of `section`, if the file has that section. */
-function movedTo(section: string, block: AssignmentBlock, { blocks }: UnitFile): LintFix | undefined {
-  const header = blocks.findLast((other) => other.kind === 'header' && other.name === section)
+function movedTo(section: string, block: AssignmentBlock, file: LintedFile): LintFix | undefined {
+  const header = lastHeader(file, section)
   if (header === undefined) return undefined
   const lines = block.lines.map(({ text }) => text).join('\n')
   return fix(`move it to [${section}]`, removeBlock(block), insertBelow(header, lines))
@@ -134,36 +127,26 @@ function* headers({ source, type }: LintedFile): Iterable<RuleFinding> {
   const own = sectionsOf(type)
   for (const block of source.blocks) {
     if (block.kind !== 'header' || own.has(block.name) || block.name.startsWith('X-')) continue
-    if (/[\0-\x1f"'\\\x7f]/.test(block.name)) {
+    const { name } = block
+    const range = textRange(block)
+    const allowed = `[${[...own].join('], [')}]`
+    if (/[\0-\x1f"'\\\x7f]/.test(name)) {
+      const message = `the section header ${block.text} holds quotes, backslashes or control characters`
       yield {
         id: 'UF002',
-        range: textRange(block),
-        message: `the section header ${block.text} holds quotes, backslashes or control characters`,
+        range,
+        message,
         remedy: 'write the name of a section between the brackets, such as [Service]',
       }
-      continue
-    }
-    if (allSections.has(block.name)) {
-      const ownName = [...own].join('], [')
-      yield {
-        id: 'UF007',
-        range: textRange(block),
-        message: `section [${block.name}] is ignored in a ${type} unit`,
-        remedy: `move it to a .${block.name.toLowerCase()} unit; a ${type} unit has [${ownName}]`,
-      }
-      continue
-    }
-    const nearest = suggestWord(block.name.trim(), own)
-    yield {
-      id: 'UF006',
-      range: textRange(block),
-      message: `section [${block.name}] is not known, and everything in it is ignored`,
-      remedy:
-        nearest === undefined
-          ? `write one of [${[...own].join('], [')}], or [X-${block.name}] for what other programs read`
-          : `write [${nearest}], or [X-${block.name}] for what other programs read`,
-      fix:
-        nearest === undefined ? undefined : fix(`write [${nearest}]`, replaceRange(textRange(block), `[${nearest}]`)),
+    } else if (allSections.has(name)) {
+      const remedy = `move it to a .${name.toLowerCase()} unit; a ${type} unit has ${allowed}`
+      yield { id: 'UF007', range, message: `section [${name}] is ignored in a ${type} unit`, remedy }
+    } else {
+      const nearest = suggestWord(name.trim(), own)
+      const header = nearest && `[${nearest}]`
+      const message = `section [${name}] is not known, and everything in it is ignored`
+      const remedy = `write ${header ?? `one of ${allowed}`}, or [X-${name}] for what other programs read`
+      yield { id: 'UF006', range, message, remedy, fix: writeFix(range, header) }
     }
   }
 }
@@ -188,7 +171,8 @@ function* longLines({ source }: LintedFile): Iterable<RuleFinding> {
 /** Suggestions are slow to compute, so only this many unknown keys per file get one. */
 const suggestionsMax = 500
 
-function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
+function* unknownKeys(file: LintedFile, _unit: LintedUnit, context: LintContext): Iterable<RuleFinding> {
+  const { systemdVersion = 252 } = context
   let suggestions = 0
   const own = sectionsOf(file.type)
   for (const block of file.source.blocks) {
@@ -203,9 +187,7 @@ function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): 
         message: `${key}= is known since systemd ${since}; ${systemdVersion} ignores it`,
         remedy: `leave it out, or run the unit only where systemd is at least ${since}`,
       }
-      continue
-    }
-    if (isRemovedOption(section, key)) {
+    } else if (isRemovedOption(section, key)) {
       yield {
         id: 'UF064',
         range: keyRange(block),
@@ -213,58 +195,36 @@ function* unknownKeys(file: LintedFile, { systemdVersion = 252 }: LintContext): 
         remedy: 'leave it out',
         fix: fix(`remove ${key}=`, removeBlock(block)),
       }
-      continue
+    } else if (!isNewerKey(section, key) && knownOption(section, key) === undefined) {
+      const isSuggested = suggestions++ < suggestionsMax
+      yield unknownKey(file, block, isSuggested ? (knownOptions.get(section)?.keys() ?? []) : [])
     }
-    if (isNewerKey(section, key) || knownOption(section, key) !== undefined) continue
-    const isSuggested = suggestions++ < suggestionsMax
-    yield unknownKey(file, block, section, own, isSuggested ? (knownOptions.get(section)?.keys() ?? []) : [])
   }
 }
 
-function unknownKey(
-  { source }: LintedFile,
-  block: AssignmentBlock,
-  section: string,
-  own: ReadonlySet<string>,
-  likely: Iterable<string>,
-): RuleFinding {
-  const { key } = block
-  const home = [...own].find((other) => other !== section && knownOption(other, key) !== undefined)
+function unknownKey(file: LintedFile, block: AssignmentBlock, likely: Iterable<string>): RuleFinding {
+  const { section, key } = block
   const range = keyRange(block)
+  const message = `${key}= is not known in [${section}] and is ignored`
+  const home = [...sectionsOf(file.type)].find((other) => knownOption(other, key) !== undefined)
   if (home !== undefined) {
-    return {
-      id: 'UF009',
-      range,
-      message: `${key}= is not known in [${section}] and is ignored there`,
-      remedy: `move it to [${home}]`,
-      fix: movedTo(home, block, source),
-    }
+    const remedy = `move it to [${home}]`
+    return { id: 'UF009', range, message: `${message} there`, remedy, fix: movedTo(home, block, file) }
   }
   const foreign = [...knownOptions].filter(([, keys]) => keys.has(key)).map(([name]) => name)
-  const nearest = foreign.length > 0 ? undefined : suggestWord(key, likely)
-  return {
-    id: 'UF008',
-    range,
-    message: `${key}= is not known in [${section}] and is ignored`,
-    remedy:
-      nearest !== undefined
-        ? `write ${nearest}=`
-        : foreign.length > 0
-          ? `it belongs to [${foreign.join('] or [')}] of another type of unit; leave it out here`
-          : `leave it out, or write X-${key}= for what other programs read`,
-    fix: nearest === undefined ? undefined : fix(`write ${nearest}=`, replaceRange(range, nearest)),
+  if (foreign.length > 0) {
+    const remedy = `it belongs to [${foreign.join('] or [')}] of another type of unit; leave it out here`
+    return { id: 'UF008', range, message, remedy }
   }
+  const repair = writeFix(range, suggestWord(key, likely), '=')
+  const remedy = repair?.title ?? `leave it out, or write X-${key}= for what other programs read`
+  return { id: 'UF008', range, message, remedy, fix: repair }
 }
-
-const endsEscaped = (text: string): boolean => (/\\+$/.exec(text)?.[0].length ?? 0) % 2 === 1
 
 function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
   for (const [place, block] of source.blocks.entries()) {
     const next = source.blocks[place + 1]
-    if (block.kind === 'comment') {
-      const complaint = swallowingComment(block, next)
-      if (complaint !== undefined) yield complaint
-    }
+    if (block.kind === 'comment') yield* swallowingComment(block, next)
     if (block.kind !== 'assignment' && block.kind !== 'junk' && block.kind !== 'header') continue
     const last = block.lines.length - 1
     const text = block.lines[last]?.text ?? ''
@@ -292,8 +252,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         fix: fix('remove the backslash', replaceRange(lineRange(block, last, text.slice(0, -1).trimEnd().length), '')),
       }
     }
-    const inside = commentInside(block)
-    if (inside !== undefined) yield inside
+    yield* commentInside(block)
   }
 }
 
@@ -304,105 +263,68 @@ const looksLikeContinuation = (block: UnitFileBlock | undefined): boolean =>
     /^[ \t]/.test(block.lines[0]?.text ?? '') &&
     knownOption(block.section ?? '', block.key) === undefined)
 
-function commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): RuleFinding | undefined {
+function* commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Iterable<RuleFinding> {
   const first = block.lines.findIndex(({ text }, index) => index > 0 && isComment(text))
-  if (first === -1) return undefined
+  if (first === -1) return
   const comments = block.lines.filter(({ text }, index) => index > 0 && isComment(text))
   const above = comments.map(({ text }) => `${text.trim().replace(/\\+$/, '').trimEnd()}\n`)
-  const end = { line: block.line + block.lines.length - 1, column: (block.lines.at(-1)?.text.length ?? 0) + 1 }
   const rest = block.lines.filter((line) => !comments.includes(line)).map(({ text }) => text)
-  return {
+  const range = { start: lineRange(block, 0).start, end: lineRange(block, block.lines.length - 1).end }
+  const remedy = 'move the comment above the assignment'
+  yield {
     id: 'UF014',
     range: lineRange(block, first),
     message: 'a comment stands inside a continued value: fleet 1.0 refuses that, or reads it as part of the value',
-    remedy: 'move the comment above the assignment',
-    fix: fix(
-      'move the comment above the assignment',
-      replaceRange({ start: { line: block.line, column: 1 }, end }, `${above.join('')}${rest.join('\n')}`),
-    ),
+    remedy,
+    fix: fix(remedy, replaceRange(range, `${above.join('')}${rest.join('\n')}`)),
   }
 }
 
 /** fleet 1.0 continues a comment that ends in a backslash. That is harmless if the next line is a comment too. */
-function swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined): RuleFinding | undefined {
-  const lines = [...block.lines, ...(next?.lines ?? [])]
-  for (const [index, { text }] of block.lines.entries()) {
-    if (!/\\ ?$/.test(text)) continue
-    let swallowed = index + 1
-    while (swallowed < lines.length && /\\ ?$/.test(lines[swallowed]?.text ?? '')) {
-      if (!isHarmless(lines[swallowed]?.text)) break
-      swallowed += 1
-    }
-    const lost = lines[swallowed]?.text
-    if (lost === undefined || isHarmless(lost)) continue
-    return {
-      id: 'UF015',
-      range: lineRange(block, index, text.lastIndexOf('\\')),
-      message: `the comment ends in a backslash: fleet 1.0 drops “${truncateForMessage(lost.trim())}” below it`,
-      remedy: 'remove the backslash',
-      fix: fix(
-        'remove the backslash',
-        replaceRange(lineRange(block, index, text.replace(/[ \t]*\\ ?$/, '').length), ''),
-      ),
-    }
+function* swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefined): Iterable<RuleFinding> {
+  const isContinued = ({ text }: PhysicalLine): boolean => /\\ ?$/.test(text)
+  const lost = next?.lines.find((line) => !isHarmless(line.text) || !isContinued(line))?.text
+  const first = block.lines.findLastIndex((line) => !isContinued(line)) + 1
+  const text = block.lines[first]?.text
+  if (text === undefined || lost === undefined || isHarmless(lost)) return
+  yield {
+    id: 'UF015',
+    range: lineRange(block, first, text.lastIndexOf('\\')),
+    message: `the comment ends in a backslash: fleet 1.0 drops “${truncateForMessage(lost.trim())}” below it`,
+    remedy: 'remove the backslash',
+    fix: removeBackslash(block, first),
   }
-  return undefined
 }
 
-const isHarmless = (text = ''): boolean => isComment(text) || isBlank(text)
+const isHarmless = (text: string): boolean => isComment(text) || stripText(text) === ''
 
 const strangeSpace = /^[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+/
 const strangeSpaceAtEnd = /[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+$/
 
 function* strangeCharacters({ source }: LintedFile): Iterable<RuleFinding> {
+  const remedy = 'remove the character; only space and tab are white space'
+  const strayRun = (line: number, from: number, run: string, side: string): RuleFinding => {
+    const range = rangeOnLine(line, from, from + run.length)
+    const message = `${nameOfCharacter(run.charAt(0))} stands ${side} the text`
+    return { id: 'UF018', range, message, remedy, fix: fix('remove it', replaceRange(range, '')) }
+  }
   for (const block of source.blocks) {
     for (const [index, { text, end }] of block.lines.entries()) {
+      const line = block.line + index
       if (block.kind !== 'comment') {
         const start = /^[ \t]*/.exec(text)?.[0].length ?? 0
-        const found = strangeSpace.exec(text.slice(start))?.[0]
-        const at = { line: block.line + index, column: start + 1 }
-        if (found !== undefined) {
-          const range = { start: at, end: { line: at.line, column: at.column + found.length } }
-          yield strange(
-            range,
-            `${nameOfCharacter(found.charAt(0))} stands before the text`,
-            fix('remove it', replaceRange(range, '')),
-          )
-        }
-        const behind = /[ \t]*$/.exec(text)?.index ?? text.length
-        const last = strangeSpaceAtEnd.exec(text.slice(0, behind))
-        if (last !== null && last.index >= start + (found?.length ?? 0)) {
-          const range = {
-            start: { line: at.line, column: last.index + 1 },
-            end: { line: at.line, column: last.index + last[0].length + 1 },
-          }
-          yield strange(
-            range,
-            `${nameOfCharacter(last[0].charAt(0))} stands behind the text`,
-            fix('remove it', replaceRange(range, '')),
-          )
-        }
+        const leading = strangeSpace.exec(text.slice(start))?.[0] ?? ''
+        if (leading !== '') yield strayRun(line, start, leading, 'before')
+        const last = strangeSpaceAtEnd.exec(text.replace(/[ \t]*$/, ''))
+        if (last !== null && last.index >= start + leading.length) yield strayRun(line, last.index, last[0], 'behind')
       }
-      const isCut = end.includes('\0') || end === '\r'
-      if (!isCut) continue
-      const column = text.length + 1
+      if (!end.includes('\0') && end !== '\r') continue
       const name = end.includes('\0') ? 'a zero byte' : 'a lone carriage return'
-      yield strange(
-        { start: { line: block.line + index, column }, end: { line: block.line + index, column } },
-        `${name} ends the line here for systemd, and not for fleet`,
-        undefined,
-      )
+      const message = `${name} ends the line here for systemd, and not for fleet`
+      yield { id: 'UF018', range: lineRange(block, index, text.length), message, remedy }
     }
   }
 }
-
-const strange = (range: RuleFinding['range'], message: string, remedyFix: LintFix | undefined): RuleFinding => ({
-  id: 'UF018',
-  range,
-  message,
-  remedy: 'remove the character; only space and tab are white space',
-  fix: remedyFix,
-})
 
 function* valueStyle({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, value, option } of assignments) {
@@ -451,17 +373,6 @@ function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<
 }
 
 /** The lint rules for file syntax. */
-export const syntaxRules: readonly LintRule[] = [
-  { kind: 'file', ids: [...new Set(Object.values(idOfProblem))], check: asSubmitted },
-  { kind: 'file', ids: ['UF002', 'UF006', 'UF007'], check: headers },
-  { kind: 'file', ids: ['UF016'], check: longLines },
-  {
-    kind: 'file',
-    ids: ['UF008', 'UF009', 'UF010', 'UF064'],
-    check: (file, _unit, context) => unknownKeys(file, context),
-  },
-  { kind: 'file', ids: ['UF011', 'UF013', 'UF014', 'UF015'], check: continuations },
-  { kind: 'file', ids: ['UF017', 'UF020'], check: valueStyle },
-  { kind: 'file', ids: ['UF018'], check: strangeCharacters },
-  { kind: 'file', ids: ['UF019'], check: repeatedKeys },
-]
+export const syntaxRules: LintRules = {
+  file: [asSubmitted, headers, longLines, unknownKeys, continuations, valueStyle, strangeCharacters, repeatedKeys],
+}

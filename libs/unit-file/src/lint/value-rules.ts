@@ -2,17 +2,16 @@
 
 import type { OptionType } from '../syntax/known-options.ts'
 import { escapedWords, quotedWords } from '../syntax/words.ts'
-import { isCalendarExpression } from '../values/calendar.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
-import type { ValueFault, ValueFinding } from '../values/unit-message.ts'
+import { uncapitalize, type ValueFault, type ValueFinding } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import { isKnownTo } from './keys-since.ts'
 import { type LintedAssignment, type LintedFile, type LintedUnit, parseAssignmentValue } from './linted-unit.ts'
-import { fix, keyRange, replaceRange, replaceValue, valueRange } from './place.ts'
+import { fix, keyRange, replaceValue, valueRange, writeFix } from './place.ts'
 import { knownSpecifiers, placedSpecifiers, specifiersSince } from './placed-specifiers.ts'
 import { placedWords, wordRange } from './placed-words.ts'
-import type { LintRule } from './rule.ts'
+import type { LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 import { capabilityNames, choicesOf } from './value-words.ts'
 
@@ -20,47 +19,17 @@ import { capabilityNames, choicesOf } from './value-words.ts'
 const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
 
 /** The finding for an invalid value of each type. The default is UF025. */
-const idOfType: Readonly<Partial<Record<OptionType, LintId>>> = {
-  boolean: 'UF021',
-  'time span': 'UF022',
-  'time span, 0 = infinity': 'UF022',
-  'time span or empty': 'UF022',
-  'time span, empty = infinity': 'UF022',
-  'time span in nanoseconds': 'UF022',
-  'device and time span': 'UF022',
-  'timer trigger': 'UF022',
-  'memory size, percent or infinity': 'UF024',
-  'unsigned integer, percent or infinity': 'UF024',
-  'size, base 1024': 'UF024',
-  'device and bandwidth, base 1000': 'UF024',
-  percent: 'UF024',
-  signal: 'UF026',
-  'octal mode': 'UF026',
-  limit: 'UF026',
-  integer: 'UF026',
-  'unsigned integer': 'UF026',
-  'integer, -20 to 19': 'UF026',
-  'integer, -1000 to 1000': 'UF026',
-  'integer, 0 to 7': 'UF026',
-  'integer, 1 to 99': 'UF026',
-  'weight, 1 to 10000': 'UF026',
-  'weight, 10 to 1000': 'UF026',
-  'weight, 1 to 10000, or idle': 'UF026',
-  'weight, 2 to 262144': 'UF026',
-  'device and weight': 'UF026',
-  'exit status': 'UF026',
-  'exit statuses and signals': 'UF026',
-  'cpu list': 'UF026',
-  'cpu list or numa': 'UF026',
-  'node list': 'UF026',
-  'errno or kill': 'UF026',
-  capabilities: 'UF037',
-  'address families': 'UF037',
-  'system calls': 'UF037',
-  assignments: 'UF029',
-  'variable names': 'UF029',
-  'variable names or assignments': 'UF029',
-}
+const idOfType = (type: OptionType): LintId => idsByType.find(([types]) => types.test(type))?.[1] ?? 'UF025'
+
+/** Patterns over the names in `OptionType`. The first match counts. */
+const idsByType: readonly (readonly [types: RegExp, id: LintId])[] = [
+  [/^boolean$/, 'UF021'],
+  [/time span|^timer trigger$/, 'UF022'],
+  [/percent|base 10(?:00|24)$/, 'UF024'],
+  [/^(?:signal|octal mode|limit|errno or kill)$|integer(?:$|,)|weight|^exit status|^(?:cpu|node) list/, 'UF026'],
+  [/^(?:capabilities|address families|system calls)$/, 'UF037'],
+  [/^assignments$|^variable names/, 'UF029'],
+]
 
 /** Types of values that other rules check. */
 const elsewhere: ReadonlySet<OptionType> = new Set(['command', 'unit names', 'socket names'])
@@ -83,108 +52,71 @@ function* badValues(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
 
 function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFinding): RuleFinding {
   const { block, key, value, option } = assignment
-  if (!option.specifiers && placedSpecifiers(value).length > 0) {
-    const [first] = placedSpecifiers(value)
+  const [first] = option.specifiers ? [] : placedSpecifiers(value)
+  if (first !== undefined) {
     return {
       id: 'UF032',
-      range: valueRange(block, first?.from, (first?.from ?? 0) + 2),
+      range: valueRange(block, first.from, first.from + 2),
       message: `${key}= does not expand specifiers: “${value}” is taken as it stands and ignored`,
       remedy: 'write a fixed value, or one drop-in for each instance',
     }
   }
-  const id = idOfKind[kind] ?? (key === 'OnCalendar' ? 'UF027' : idOfType[option.type]) ?? 'UF025'
+  const id = idOfKind[kind] ?? (key === 'OnCalendar' ? 'UF027' : idOfType(option.type))
   // If unquoting or expansion changed the part, it is not found, and the finding covers the whole value.
   const from = part === undefined || part === '' ? -1 : value.indexOf(part)
   const range = from === -1 || part === undefined ? valueRange(block) : valueRange(block, from, from + part.length)
-  return { id, range, ...wordsFor(id, assignment, text) }
-}
-
-/** Message, remedy and fix for a bad value. */
-function wordsFor(
-  id: LintId,
-  assignment: LintedAssignment,
-  text: string,
-): Pick<RuleFinding, 'message' | 'remedy' | 'fix'> {
-  const { block, key, value, option } = assignment
   const better = betterValue(id, assignment)
   const repair = better === undefined ? undefined : fix(`write ${key}=${better}`, replaceValue(block, better))
-  const write = better === undefined ? undefined : `write ${key}=${better}`
-  const choices = choicesOf(option.type, key)
+  const [message, remedy] = wordsFor(id, assignment, uncapitalize(text))
+  return { id, range, message, remedy: (id !== 'UF021' && repair?.title) || remedy, fix: repair }
+}
+
+/** The message about a bad value, and the remedy if the intended value is unknown. @param reason systemd's message */
+function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: string): readonly [string, string] {
+  const setting = `${key}=${value}`
+  const manual = 'see the manual page systemd.directives for what the key takes'
   switch (id) {
     case 'UF021':
-      return {
-        message: `${key}=${value} is neither yes nor no, and is ignored`,
-        remedy: 'write yes or no',
-        fix: repair,
-      }
+      return [`${setting} is neither yes nor no, and is ignored`, 'write yes or no']
     case 'UF022':
-      return {
-        message: `${key}=${value} is not a time span, and is ignored`,
-        remedy: write ?? 'write a time such as 90, 5s, 1min 30s or infinity',
-        fix: repair,
-      }
+      return [`${setting} is not a time span, and is ignored`, 'write a time such as 90, 5s, 1min 30s or infinity']
     case 'UF024':
-      return {
-        message: `${key}=${value} is not a size that systemd understands, and is ignored`,
-        remedy:
-          write ?? 'write a number with K, M, G, T, P or E, such as 512M, or a percentage where the key takes one',
-        fix: repair,
-      }
-    case 'UF026':
-      return {
-        message: `${key}=${value} is not understood or out of range: ${said(text)}`,
-        remedy: remedyOfRange[option.type] ?? 'see the manual page systemd.directives for what the key takes',
-      }
+      return [
+        `${setting} is not a size that systemd understands, and is ignored`,
+        'write a number with K, M, G, T, P or E, such as 512M, or a percentage where the key takes one',
+      ]
+    case 'UF026': {
+      const bounds = /^(?:integer|weight), (.*)/.exec(option.type)?.[1]
+      const remedy = bounds === undefined ? remedyOfRange[option.type] : `write a number from ${bounds}`
+      return [`${setting} is not understood or out of range: ${reason}`, remedy ?? manual]
+    }
     case 'UF027':
-      return {
-        message: `${key}=${value} is not a calendar expression, and is ignored`,
-        remedy:
-          write ?? 'write one such as daily, Mon..Fri 09:00 or *-*-01 04:00:00; try it with systemd-analyze calendar',
-        fix: repair,
-      }
+      return [
+        `${setting} is not a calendar expression, and is ignored`,
+        'write one such as daily, Mon..Fri 09:00 or *-*-01 04:00:00; try it with systemd-analyze calendar',
+      ]
     case 'UF028':
-      return {
-        message: `${key}=${value}: ${said(text)}`,
-        remedy: 'write an absolute path without “..”',
-      }
+      return [`${setting}: ${reason}`, 'write an absolute path without “..”']
     case 'UF029':
-      return {
-        message: `${key}=: ${said(text)}`,
-        remedy: 'write NAME=value, and quote the whole word where the value has blanks: "NAME=a b"',
-      }
+      return [`${key}=: ${reason}`, 'write NAME=value, and quote the whole word where the value has blanks: "NAME=a b"']
     case 'UF030':
-      return {
-        message: `a quote that does not end or an unknown escape in ${key}=${value}: the assignment is lost`,
-        remedy: 'close the quote; write \\\\ for a backslash',
-      }
+      return [
+        `a quote that does not end or an unknown escape in ${setting}: the assignment is lost`,
+        'close the quote; write \\\\ for a backslash',
+      ]
     case 'UF037':
-      return { message: `${key}=: ${said(text)}`, remedy: 'write a name that systemd knows', fix: repair }
+      return [`${key}=: ${reason}`, 'write a name that systemd knows']
     default: {
-      const words = choices === undefined ? '' : `write one of ${choices.join(', ')}`
-      return {
-        message: `${key}=${value} is not understood: ${said(text)}`,
-        remedy: write ?? (words === '' ? 'see the manual page systemd.directives for what the key takes' : words),
-        fix: repair,
-      }
+      const choices = choicesOf(option.type, key)
+      return [`${setting} is not understood: ${reason}`, choices ? `write one of ${choices.join(', ')}` : manual]
     }
   }
 }
-
-/** Lower-cases systemd's message so that it can be appended to ours. */
-const said = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1)
 
 const remedyOfRange: Readonly<Partial<Record<OptionType, string>>> = {
   signal: 'write a signal such as SIGTERM, TERM or 15, in upper case',
   'octal mode': 'write an octal number up to 7777, such as 0755',
   limit: 'write a number, infinity, or SOFT:HARD with the lower one first; K M G only where the limit is in bytes',
-  'integer, -20 to 19': 'write a number from -20 to 19',
-  'integer, -1000 to 1000': 'write a number from -1000 to 1000',
-  'integer, 0 to 7': 'write a number from 0 to 7',
-  'integer, 1 to 99': 'write a number from 1 to 99',
-  'weight, 1 to 10000': 'write a number from 1 to 10000',
-  'weight, 10 to 1000': 'write a number from 10 to 1000',
-  'weight, 1 to 10000, or idle': 'write a number from 1 to 10000, or idle',
-  'weight, 2 to 262144': 'write a number from 2 to 262144',
   'exit status': 'write a number from 0 to 255',
   'exit statuses and signals': 'write numbers from 0 to 255, names such as TEMPFAIL, or signals, separated by blanks',
   'cpu list': 'write numbers and ranges such as 0-3 7',
@@ -225,8 +157,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
     }
     case 'UF027': {
       const word = /^(?:every|each|once a|per)\s+(\w+?)$/i.exec(value)?.[1]?.toLowerCase()
-      const known = word === undefined ? undefined : calendarWords[word]
-      return known !== undefined && isCalendarExpression(known) ? known : undefined
+      return word === undefined ? undefined : calendarWords[word]
     }
     case 'UF025': {
       const choices = choicesOf(option.type, key)
@@ -290,7 +221,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
           range,
           message: `there is no specifier %${letter}: ${option.type === 'command' ? 'the unit is refused' : `${key}= is ignored`}`,
           remedy: `write %%${letter} where a percent sign is meant`,
-          fix: fix(`write %%${letter}`, replaceRange(range, `%%${letter}`)),
+          fix: writeFix(range, `%%${letter}`),
         }
       } else if ('crR'.includes(letter)) {
         yield {
@@ -375,7 +306,7 @@ function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
         range,
         message: `there is no capability ${word.replace(/^~/, '')}: systemd drops it from ${key}= silently`,
         remedy: written === undefined ? 'see capabilities(7) for the names' : `write ${written}`,
-        fix: written === undefined ? undefined : fix(`write ${written}`, replaceRange(range, written)),
+        fix: writeFix(range, written),
       }
     }
   }
@@ -403,7 +334,7 @@ function* obsoleteKeys(
         range: keyRange(block),
         message: `${key}= is an old name`,
         remedy: isKey ? `write ${replacedBy}=` : `use the ${replacedBy}`,
-        fix: isSame ? fix(`write ${replacedBy}=`, replaceRange(keyRange(block), replacedBy)) : undefined,
+        fix: isSame ? writeFix(keyRange(block), replacedBy, '=') : undefined,
         // systemd silently accepts these as aliases of the new names.
         severity: isWarned ? undefined : 'info',
       }
@@ -415,7 +346,7 @@ function* obsoleteKeys(
         range: valueRange(block),
         message: `${key}=${value} is obsolete: systemd takes it as ${instead}`,
         remedy: `write ${key}=${instead}`,
-        fix: fix(`write ${instead}`, replaceValue(block, instead)),
+        fix: writeFix(valueRange(block), instead),
       }
     }
     if (key === 'KillMode' && /^(?:none|process)$/.test(value)) {
@@ -436,22 +367,13 @@ function* obsoleteKeys(
         range: valueRange(block),
         message: `PIDFile=${value}: /var/run is the old name of /run`,
         remedy: `write PIDFile=${path}`,
-        fix: fix(`write ${path}`, replaceValue(block, path)),
+        fix: writeFix(valueRange(block), path),
       }
     }
   }
 }
 
 /** The lint rules for individual values. */
-export const valueRules: readonly LintRule[] = [
-  {
-    kind: 'file',
-    ids: ['UF021', 'UF022', 'UF024', 'UF025', 'UF026', 'UF027', 'UF028', 'UF029', 'UF030', 'UF032', 'UF037'],
-    check: badValues,
-  },
-  { kind: 'file', ids: ['UF023'], check: suspiciousTimes },
-  { kind: 'file', ids: ['UF031', 'UF033', 'UF034', 'UF111'], check: specifiers },
-  { kind: 'file', ids: ['UF035', 'UF036'], check: environments },
-  { kind: 'file', ids: ['UF037'], check: capabilities },
-  { kind: 'file', ids: ['UF063', 'UF064', 'UF072', 'UF073'], check: obsoleteKeys },
-]
+export const valueRules: LintRules = {
+  file: [badValues, suspiciousTimes, specifiers, environments, capabilities, obsoleteKeys],
+}

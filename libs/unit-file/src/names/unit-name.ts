@@ -64,6 +64,12 @@ export function parseUnitName(input: string): Result<UnitNameParts, UnitNameErro
   return ok({ name: input, kind, type, stem, prefix: stem.slice(0, at), instance })
 }
 
+/** Like `parseUnitName`, for callers that do not need the reason: undefined for an invalid name. */
+export function unitNameParts(input: string): UnitNameParts | undefined {
+  const parts = parseUnitName(input)
+  return parts.ok ? parts.value : undefined
+}
+
 /** Whether the text is a complete valid unit name, a template's included. */
 export const isUnitName = (input: string): input is UnitName => unitNameError(input) === undefined
 

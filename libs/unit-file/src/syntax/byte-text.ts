@@ -72,6 +72,9 @@ const uncleanCharacters = /\p{Cs}|\p{Noncharacter_Code_Point}/u
 /** Whether systemd accepts the text as valid UTF-8. */
 export const isValidUtf8 = (text: string): boolean => !uncleanCharacters.test(text)
 
+/** The length of a text up to the first character that systemd does not accept as UTF-8. */
+export const validUtf8Length = (text: string): number => uncleanCharacters.exec(text)?.index ?? text.length
+
 /** Makes a text printable: each byte that systemd does not accept as UTF-8 becomes U+FFFD. */
 export const toPrintable = (text: string): string =>
   text.replaceAll(new RegExp(uncleanCharacters.source, 'gu'), (character) =>

@@ -22,7 +22,7 @@ type Traits = {
   readonly specifiers?: boolean
 }
 
-/** The default traits of each type of value. A group of keys below may override them. */
+/** The default traits of each type of value. `exceptions` overrides them for a few keys. */
 const typeTraits = {
   'unit names': { split: 'plain-raw', list: true, specifiers: true },
   boolean: {},
@@ -139,284 +139,229 @@ export type KnownOption = {
   readonly replacedBy?: string | undefined
 }
 
-type Group = readonly [sections: string, type: OptionType, keys: string, traits?: Traits]
-
-const execSections = 'Service Socket Mount Swap'
+/** The sections that have the keys of systemd.exec(5). */
+export const execSections = 'Service Socket Mount Swap'
 const killSections = 'Service Socket Mount Swap Scope'
-const cgroupSections = 'Service Socket Mount Swap Slice Scope'
+/** The sections that have the keys of systemd.resource-control(5). */
+export const cgroupSections = 'Service Socket Mount Swap Slice Scope'
 
-const groups: readonly Group[] = [
-  ['Automount', 'string', 'ExtraOptions'],
-  ['Automount', 'time span, 0 = infinity', 'TimeoutIdleSec'],
-  ['Install', 'unit names', 'Alias RequiredBy WantedBy', { split: undefined, reset: true }],
-  ['Install', 'unit names', 'Also', { split: undefined }],
-  ['Install', 'instance', 'DefaultInstance'],
-  ['Mount', 'boolean', 'ForceUnmount LazyUnmount ReadWriteOnly SloppyOptions'],
-  ['Mount', 'string', 'Type', { reset: false }],
-  ['Mount', 'string', 'What'],
-  ['Mount Automount', 'path', 'Where'],
-  ['Mount Swap', 'string', 'Options'],
-  ['Path', 'path trigger', 'DirectoryNotEmpty PathChanged PathExists PathExistsGlob PathModified'],
-  ['Path', 'boolean', 'MakeDirectory'],
-  ['Scope', 'time span', 'TimeoutStopSec'],
-  ['Service', 'bus name', 'BusName'],
-  ['Service', 'command', 'ExecCondition ExecReload ExecStart ExecStop'],
-  [
-    'Service',
-    'enum',
-    `
-    ExitType FailureAction NotifyAccess Restart StartLimitAction TimeoutStartFailureMode TimeoutStopFailureMode Type
-  `,
-  ],
-  ['Service', 'unsigned integer', 'FileDescriptorStoreMax StartLimitBurst'],
-  ['Service', 'boolean', 'GuessMainPID NonBlocking PermissionsStartOnly RemainAfterExit RootDirectoryStartOnly'],
-  ['Service', 'path', 'PIDFile USBFunctionDescriptors USBFunctionStrings'],
-  ['Service', 'string', 'RebootArgument'],
-  ['Service', 'exit statuses and signals', 'RestartForceExitStatus RestartPreventExitStatus SuccessExitStatus'],
-  ['Service', 'time span', 'RestartSec WatchdogSec'],
-  ['Service', 'socket names', 'Sockets'],
-  ['Service', 'time span or empty', 'TimeoutAbortSec'],
-  ['Service', 'time span, 0 = infinity', 'TimeoutStartSec TimeoutStopSec'],
-  ['Service Scope', 'enum', 'OOMPolicy'],
-  ['Service Scope', 'time span', 'RuntimeMaxSec RuntimeRandomizedExtraSec'],
-  ['Service Socket', 'command', 'ExecStartPost ExecStartPre ExecStopPost'],
-  [execSections, 'capabilities', 'AmbientCapabilities CapabilityBoundingSet'],
-  [execSections, 'label', 'AppArmorProfile SELinuxContext SmackProcessLabel'],
-  [execSections, 'bind paths', 'BindPaths BindReadOnlyPaths'],
-  [execSections, 'cpu list or numa', 'CPUAffinity'],
-  [execSections, 'enum', 'CPUSchedulingPolicy IOSchedulingClass MountFlags NUMAPolicy', { reset: true }],
-  [execSections, 'integer, 1 to 99', 'CPUSchedulingPriority'],
-  [
-    execSections,
-    'boolean',
-    `
-    CPUSchedulingResetOnFork DynamicUser IgnoreSIGPIPE LockPersonality MemoryDenyWriteExecute NoNewPrivileges
-    PrivateDevices PrivateIPC PrivateMounts PrivateNetwork PrivateTmp PrivateUsers ProtectClock ProtectControlGroups
-    ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables RemoveIPC RestrictRealtime
-    RestrictSUIDSGID SyslogLevelPrefix TTYReset TTYVHangup TTYVTDisallocate
-  `,
-  ],
-  [
-    execSections,
-    'relative directories',
-    `
-    CacheDirectory ConfigurationDirectory LogsDirectory RuntimeDirectory StateDirectory
-  `,
-  ],
-  [
-    execSections,
-    'octal mode',
-    `
-    CacheDirectoryMode ConfigurationDirectoryMode LogsDirectoryMode RuntimeDirectoryMode StateDirectoryMode UMask
-  `,
-  ],
-  [execSections, 'flags', 'CoredumpFilter'],
-  [execSections, 'assignments', 'Environment LogExtraFields'],
-  [execSections, 'path with - prefix', 'EnvironmentFile'],
-  [
-    execSections,
-    'paths with - and + prefixes',
-    `
-    ExecPaths ExtensionDirectories InaccessibleDirectories InaccessiblePaths NoExecPaths ReadOnlyDirectories
-    ReadOnlyPaths ReadWriteDirectories ReadWritePaths
-  `,
-  ],
-  [execSections, 'paths, colon separated', 'ExecSearchPath'],
-  [execSections, 'images', 'ExtensionImages MountImages'],
-  [execSections, 'user or group', 'Group User'],
-  [execSections, 'integer, 0 to 7', 'IOSchedulingPriority'],
-  [execSections, 'path', 'IPCNamespacePath NetworkNamespacePath RootDirectory RootImage RootVerity TTYPath'],
-  [execSections, 'enum', 'KeyringMode ProcSubset ProtectProc UtmpMode'],
-  [
-    execSections,
-    'limit',
-    `
-    LimitAS LimitCORE LimitCPU LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE LimitNICE LimitNOFILE
-    LimitNPROC LimitRSS LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK
-  `,
-  ],
-  [execSections, 'id:path', 'LoadCredential LoadCredentialEncrypted'],
-  [execSections, 'log level', 'LogLevelMax SyslogLevel'],
-  [execSections, 'string', 'LogNamespace', { split: undefined }],
-  [execSections, 'unsigned integer', 'LogRateLimitBurst'],
-  [execSections, 'time span', 'LogRateLimitIntervalSec TimeoutCleanSec'],
-  [execSections, 'boolean', 'MountAPIVFS', { reset: true }],
-  [execSections, 'node list', 'NUMAMask'],
-  [execSections, 'integer, -20 to 19', 'Nice'],
-  [execSections, 'integer, -1000 to 1000', 'OOMScoreAdjust'],
-  [execSections, 'string', 'PAMName SyslogIdentifier UtmpIdentifier'],
-  [execSections, 'variable names', 'PassEnvironment'],
-  [execSections, 'architecture', 'Personality'],
-  [execSections, 'boolean or enum', 'ProtectHome ProtectSystem'],
-  [execSections, 'address families', 'RestrictAddressFamilies'],
-  [execSections, 'file systems', 'RestrictFileSystems'],
-  [execSections, 'boolean or namespaces', 'RestrictNamespaces'],
-  [execSections, 'path or hex', 'RootHash'],
-  [execSections, 'path or base64', 'RootHashSignature'],
-  [execSections, 'mount options', 'RootImageOptions'],
-  [execSections, 'boolean or restart', 'RuntimeDirectoryPreserve'],
-  [execSections, 'secure bits', 'SecureBits'],
-  [execSections, 'id:text', 'SetCredential SetCredentialEncrypted'],
-  [execSections, 'output', 'StandardError StandardOutput'],
-  [execSections, 'input', 'StandardInput'],
-  [execSections, 'base64', 'StandardInputData'],
-  [execSections, 'text', 'StandardInputText'],
-  [execSections, 'groups', 'SupplementaryGroups'],
-  [execSections, 'log facility', 'SyslogFacility'],
-  [execSections, 'architectures', 'SystemCallArchitectures'],
-  [execSections, 'errno or kill', 'SystemCallErrorNumber'],
-  [execSections, 'system calls', 'SystemCallFilter'],
-  [execSections, 'system calls', 'SystemCallLog', { split: undefined }],
-  [execSections, 'unsigned integer', 'TTYColumns TTYRows', { reset: true }],
-  [execSections, 'path:options', 'TemporaryFileSystem'],
-  [execSections, 'time span, 0 = infinity', 'TimeoutSec'],
-  [execSections, 'time span in nanoseconds', 'TimerSlackNSec'],
-  [execSections, 'variable names or assignments', 'UnsetEnvironment'],
-  [execSections, 'path, ~ or - prefix', 'WorkingDirectory'],
-  [killSections, 'signal', 'FinalKillSignal KillSignal RestartKillSignal WatchdogSignal'],
-  [killSections, 'enum', 'KillMode', { reset: true }],
-  [killSections, 'boolean', 'SendSIGHUP SendSIGKILL'],
-  [cgroupSections, 'cpu list', 'AllowedCPUs AllowedMemoryNodes StartupAllowedCPUs StartupAllowedMemoryNodes'],
-  [cgroupSections, 'type:path', 'BPFProgram'],
-  [
-    cgroupSections,
-    'boolean',
-    `
-    BlockIOAccounting CPUAccounting IOAccounting IPAccounting MemoryAccounting TasksAccounting
-  `,
-  ],
-  [cgroupSections, 'device and weight', 'BlockIODeviceWeight IODeviceWeight'],
-  [
-    cgroupSections,
-    'device and bandwidth, base 1000',
-    `
-    BlockIOReadBandwidth BlockIOWriteBandwidth IOReadBandwidthMax IOReadIOPSMax IOWriteBandwidthMax IOWriteIOPSMax
-  `,
-  ],
-  [cgroupSections, 'weight, 10 to 1000', 'BlockIOWeight StartupBlockIOWeight'],
-  [cgroupSections, 'percent', 'CPUQuota ManagedOOMMemoryPressureLimit'],
-  [cgroupSections, 'time span, empty = infinity', 'CPUQuotaPeriodSec'],
-  [cgroupSections, 'weight, 2 to 262144', 'CPUShares StartupCPUShares'],
-  [cgroupSections, 'weight, 1 to 10000, or idle', 'CPUWeight StartupCPUWeight'],
-  [
-    cgroupSections,
-    'memory size, percent or infinity',
-    `
-    DefaultMemoryLow DefaultMemoryMin MemoryHigh MemoryLimit MemoryLow MemoryMax MemoryMin MemorySwapMax
-  `,
-  ],
-  [cgroupSections, 'boolean or controllers', 'Delegate'],
-  [cgroupSections, 'device and access', 'DeviceAllow'],
-  [cgroupSections, 'enum', 'DevicePolicy ManagedOOMPreference'],
-  [cgroupSections, 'controllers', 'DisableControllers'],
-  [cgroupSections, 'device and time span', 'IODeviceLatencyTargetSec'],
-  [cgroupSections, 'weight, 1 to 10000', 'IOWeight StartupIOWeight'],
-  [cgroupSections, 'address prefixes', 'IPAddressAllow IPAddressDeny'],
-  [cgroupSections, 'paths', 'IPEgressFilterPath IPIngressFilterPath'],
-  [cgroupSections, 'enum', 'ManagedOOMMemoryPressure ManagedOOMSwap', { reset: true }],
-  [cgroupSections, 'interfaces', 'RestrictNetworkInterfaces'],
-  [cgroupSections, 'slice name', 'Slice'],
-  [cgroupSections, 'socket bind rules', 'SocketBindAllow SocketBindDeny'],
-  [cgroupSections, 'unsigned integer, percent or infinity', 'TasksMax'],
-  [
-    'Socket',
-    'boolean',
-    `
-    Accept Broadcast FlushPending FreeBind KeepAlive NoDelay PassCredentials PassPacketInfo PassSecurity
-    RemoveOnStop ReusePort SELinuxContextFromNet Transparent Writable
-  `,
-  ],
-  ['Socket', 'unsigned integer', 'Backlog KeepAliveProbes MaxConnections MaxConnectionsPerSource'],
-  ['Socket', 'enum', 'BindIPv6Only SocketProtocol Timestamping'],
-  ['Socket', 'interface', 'BindToDevice'],
-  ['Socket', 'time span', 'DeferAcceptSec KeepAliveIntervalSec KeepAliveTimeSec'],
-  ['Socket', 'command', 'ExecStopPre'],
-  ['Socket', 'name', 'FileDescriptorName'],
-  ['Socket', 'integer or enum', 'IPTOS'],
-  ['Socket', 'integer', 'IPTTL Mark MessageQueueMaxMessages MessageQueueMessageSize Priority'],
-  [
-    'Socket',
-    'listen address',
-    `
-    ListenDatagram ListenFIFO ListenMessageQueue ListenNetlink ListenSequentialPacket ListenSpecial ListenStream
-    ListenUSBFunction
-  `,
-  ],
-  ['Socket', 'size, base 1024', 'PipeSize ReceiveBuffer SendBuffer'],
-  ['Socket', 'service name', 'Service'],
-  ['Socket', 'string', 'SmackLabel SmackLabelIPIn SmackLabelIPOut'],
-  ['Socket', 'user or group', 'SocketGroup SocketUser'],
-  ['Socket', 'octal mode', 'SocketMode'],
-  ['Socket', 'paths', 'Symlinks'],
-  ['Socket', 'string', 'TCPCongestion', { split: undefined, specifiers: false }],
-  ['Socket Mount Automount Path', 'octal mode', 'DirectoryMode'],
-  ['Socket Path', 'unsigned integer', 'TriggerLimitBurst'],
-  ['Socket Path', 'time span', 'TriggerLimitIntervalSec'],
-  ['Swap', 'integer', 'Priority', { reset: true }],
-  ['Swap', 'path', 'What'],
-  ['Timer', 'time span', 'AccuracySec RandomizedDelaySec'],
-  ['Timer', 'boolean', 'FixedRandomDelay OnClockChange OnTimezoneChange Persistent RemainAfterElapse WakeSystem'],
-  ['Timer', 'timer trigger', 'OnActiveSec OnBootSec OnCalendar OnStartupSec OnUnitActiveSec OnUnitInactiveSec'],
-  ['Timer Path', 'unit name', 'Unit'],
-  [
-    'Unit',
-    'unit names',
-    `
-    After Before BindTo BindsTo Conflicts JoinsNamespaceOf OnFailure OnSuccess PartOf PropagateReloadFrom
-    PropagateReloadTo PropagatesReloadTo PropagatesStopTo ReloadPropagatedFrom Requires RequiresOverridable
-    Requisite RequisiteOverridable StopPropagatedFrom Upholds Wants
-  `,
-  ],
-  [
-    'Unit',
-    'boolean',
-    `
-    AllowIsolate DefaultDependencies IgnoreOnIsolate OnFailureIsolate RefuseManualStart RefuseManualStop
-    StopWhenUnneeded
-  `,
-  ],
-  [
-    'Unit',
-    'condition',
-    `
-    AssertACPower AssertArchitecture AssertCPUFeature AssertCPUPressure AssertCPUs AssertCapability
-    AssertControlGroupController AssertCredential AssertEnvironment AssertFirstBoot AssertGroup AssertHost
-    AssertIOPressure AssertKernelCommandLine AssertKernelVersion AssertMemory AssertMemoryPressure AssertOSRelease
-    AssertSecurity AssertUser AssertVirtualization ConditionACPower ConditionArchitecture ConditionCPUFeature
-    ConditionCPUPressure ConditionCPUs ConditionCapability ConditionControlGroupController ConditionCredential
-    ConditionEnvironment ConditionFirmware ConditionFirstBoot ConditionGroup ConditionHost ConditionIOPressure
-    ConditionKernelCommandLine ConditionKernelVersion ConditionMemory ConditionMemoryPressure ConditionOSRelease
-    ConditionSecurity ConditionUser ConditionVirtualization
-  `,
-  ],
-  [
-    'Unit',
-    'condition path',
-    `
-    AssertDirectoryNotEmpty AssertFileIsExecutable AssertFileNotEmpty AssertNeedsUpdate AssertPathExists
-    AssertPathExistsGlob AssertPathIsDirectory AssertPathIsEncrypted AssertPathIsMountPoint AssertPathIsReadWrite
-    AssertPathIsSymbolicLink ConditionDirectoryNotEmpty ConditionFileIsExecutable ConditionFileNotEmpty
-    ConditionNeedsUpdate ConditionPathExists ConditionPathExistsGlob ConditionPathIsDirectory
-    ConditionPathIsEncrypted ConditionPathIsMountPoint ConditionPathIsReadWrite ConditionPathIsSymbolicLink
-  `,
-  ],
-  [
-    'Unit',
-    'enum',
-    `
-    CollectMode FailureAction JobTimeoutAction OnFailureJobMode OnSuccessJobMode StartLimitAction SuccessAction
-  `,
-  ],
-  ['Unit', 'string', 'Description'],
-  ['Unit', 'URLs', 'Documentation'],
-  ['Unit', 'exit status', 'FailureActionExitStatus SuccessActionExitStatus'],
-  ['Unit', 'time span, 0 = infinity', 'JobRunningTimeoutSec JobTimeoutSec'],
-  ['Unit', 'string', 'JobTimeoutRebootArgument RebootArgument', { split: undefined }],
-  ['Unit', 'paths', 'RequiresMountsFor', { split: 'quoted', reset: false }],
-  ['Unit', 'path', 'SourcePath'],
-  ['Unit', 'unsigned integer', 'StartLimitBurst'],
-  ['Unit', 'time span', 'StartLimitIntervalSec'],
-  ['Unit Service', 'time span', 'StartLimitInterval'],
+/** The keys by their sections, then by the type of their value. */
+const keysBySections: Readonly<Record<string, Readonly<Partial<Record<OptionType, string>>>>> = {
+  Automount: {
+    string: 'ExtraOptions',
+    'time span, 0 = infinity': 'TimeoutIdleSec',
+  },
+  Install: {
+    'unit names': 'Alias RequiredBy WantedBy Also',
+    instance: 'DefaultInstance',
+  },
+  Mount: {
+    boolean: 'ForceUnmount LazyUnmount ReadWriteOnly SloppyOptions',
+    string: 'Type What',
+  },
+  'Mount Automount': { path: 'Where' },
+  'Mount Swap': { string: 'Options' },
+  Path: {
+    'path trigger': 'DirectoryNotEmpty PathChanged PathExists PathExistsGlob PathModified',
+    boolean: 'MakeDirectory',
+  },
+  Scope: { 'time span': 'TimeoutStopSec' },
+  Service: {
+    'bus name': 'BusName',
+    command: 'ExecCondition ExecReload ExecStart ExecStop',
+    enum: `ExitType FailureAction NotifyAccess Restart StartLimitAction TimeoutStartFailureMode TimeoutStopFailureMode
+      Type`,
+    'unsigned integer': 'FileDescriptorStoreMax StartLimitBurst',
+    boolean: 'GuessMainPID NonBlocking PermissionsStartOnly RemainAfterExit RootDirectoryStartOnly',
+    path: 'PIDFile USBFunctionDescriptors USBFunctionStrings',
+    string: 'RebootArgument',
+    'exit statuses and signals': 'RestartForceExitStatus RestartPreventExitStatus SuccessExitStatus',
+    'time span': 'RestartSec WatchdogSec',
+    'socket names': 'Sockets',
+    'time span or empty': 'TimeoutAbortSec',
+    'time span, 0 = infinity': 'TimeoutStartSec TimeoutStopSec',
+  },
+  'Service Scope': {
+    enum: 'OOMPolicy',
+    'time span': 'RuntimeMaxSec RuntimeRandomizedExtraSec',
+  },
+  'Service Socket': { command: 'ExecStartPost ExecStartPre ExecStopPost' },
+  [execSections]: {
+    capabilities: 'AmbientCapabilities CapabilityBoundingSet',
+    label: 'AppArmorProfile SELinuxContext SmackProcessLabel',
+    'bind paths': 'BindPaths BindReadOnlyPaths',
+    'cpu list or numa': 'CPUAffinity',
+    enum: 'CPUSchedulingPolicy IOSchedulingClass MountFlags NUMAPolicy KeyringMode ProcSubset ProtectProc UtmpMode',
+    'integer, 1 to 99': 'CPUSchedulingPriority',
+    boolean: `CPUSchedulingResetOnFork DynamicUser IgnoreSIGPIPE LockPersonality MemoryDenyWriteExecute
+      NoNewPrivileges PrivateDevices PrivateIPC PrivateMounts PrivateNetwork PrivateTmp PrivateUsers ProtectClock
+      ProtectControlGroups ProtectHostname ProtectKernelLogs ProtectKernelModules ProtectKernelTunables RemoveIPC
+      RestrictRealtime RestrictSUIDSGID SyslogLevelPrefix TTYReset TTYVHangup TTYVTDisallocate MountAPIVFS`,
+    'relative directories': 'CacheDirectory ConfigurationDirectory LogsDirectory RuntimeDirectory StateDirectory',
+    'octal mode': `CacheDirectoryMode ConfigurationDirectoryMode LogsDirectoryMode RuntimeDirectoryMode
+      StateDirectoryMode UMask`,
+    flags: 'CoredumpFilter',
+    assignments: 'Environment LogExtraFields',
+    'path with - prefix': 'EnvironmentFile',
+    'paths with - and + prefixes': `ExecPaths ExtensionDirectories InaccessibleDirectories InaccessiblePaths
+      NoExecPaths ReadOnlyDirectories ReadOnlyPaths ReadWriteDirectories ReadWritePaths`,
+    'paths, colon separated': 'ExecSearchPath',
+    images: 'ExtensionImages MountImages',
+    'user or group': 'Group User',
+    'integer, 0 to 7': 'IOSchedulingPriority',
+    path: 'IPCNamespacePath NetworkNamespacePath RootDirectory RootImage RootVerity TTYPath',
+    limit: `LimitAS LimitCORE LimitCPU LimitDATA LimitFSIZE LimitLOCKS LimitMEMLOCK LimitMSGQUEUE LimitNICE
+      LimitNOFILE LimitNPROC LimitRSS LimitRTPRIO LimitRTTIME LimitSIGPENDING LimitSTACK`,
+    'id:path': 'LoadCredential LoadCredentialEncrypted',
+    'log level': 'LogLevelMax SyslogLevel',
+    string: 'LogNamespace PAMName SyslogIdentifier UtmpIdentifier',
+    'unsigned integer': 'LogRateLimitBurst TTYColumns TTYRows',
+    'time span': 'LogRateLimitIntervalSec TimeoutCleanSec',
+    'node list': 'NUMAMask',
+    'integer, -20 to 19': 'Nice',
+    'integer, -1000 to 1000': 'OOMScoreAdjust',
+    'variable names': 'PassEnvironment',
+    architecture: 'Personality',
+    'boolean or enum': 'ProtectHome ProtectSystem',
+    'address families': 'RestrictAddressFamilies',
+    'file systems': 'RestrictFileSystems',
+    'boolean or namespaces': 'RestrictNamespaces',
+    'path or hex': 'RootHash',
+    'path or base64': 'RootHashSignature',
+    'mount options': 'RootImageOptions',
+    'boolean or restart': 'RuntimeDirectoryPreserve',
+    'secure bits': 'SecureBits',
+    'id:text': 'SetCredential SetCredentialEncrypted',
+    output: 'StandardError StandardOutput',
+    input: 'StandardInput',
+    base64: 'StandardInputData',
+    text: 'StandardInputText',
+    groups: 'SupplementaryGroups',
+    'log facility': 'SyslogFacility',
+    architectures: 'SystemCallArchitectures',
+    'errno or kill': 'SystemCallErrorNumber',
+    'system calls': 'SystemCallFilter SystemCallLog',
+    'path:options': 'TemporaryFileSystem',
+    'time span, 0 = infinity': 'TimeoutSec',
+    'time span in nanoseconds': 'TimerSlackNSec',
+    'variable names or assignments': 'UnsetEnvironment',
+    'path, ~ or - prefix': 'WorkingDirectory',
+  },
+  [killSections]: {
+    signal: 'FinalKillSignal KillSignal RestartKillSignal WatchdogSignal',
+    enum: 'KillMode',
+    boolean: 'SendSIGHUP SendSIGKILL',
+  },
+  [cgroupSections]: {
+    'cpu list': 'AllowedCPUs AllowedMemoryNodes StartupAllowedCPUs StartupAllowedMemoryNodes',
+    'type:path': 'BPFProgram',
+    boolean: 'BlockIOAccounting CPUAccounting IOAccounting IPAccounting MemoryAccounting TasksAccounting',
+    'device and weight': 'BlockIODeviceWeight IODeviceWeight',
+    'device and bandwidth, base 1000': `BlockIOReadBandwidth BlockIOWriteBandwidth IOReadBandwidthMax IOReadIOPSMax
+      IOWriteBandwidthMax IOWriteIOPSMax`,
+    'weight, 10 to 1000': 'BlockIOWeight StartupBlockIOWeight',
+    percent: 'CPUQuota ManagedOOMMemoryPressureLimit',
+    'time span, empty = infinity': 'CPUQuotaPeriodSec',
+    'weight, 2 to 262144': 'CPUShares StartupCPUShares',
+    'weight, 1 to 10000, or idle': 'CPUWeight StartupCPUWeight',
+    'memory size, percent or infinity': `DefaultMemoryLow DefaultMemoryMin MemoryHigh MemoryLimit MemoryLow MemoryMax
+      MemoryMin MemorySwapMax`,
+    'boolean or controllers': 'Delegate',
+    'device and access': 'DeviceAllow',
+    enum: 'DevicePolicy ManagedOOMPreference ManagedOOMMemoryPressure ManagedOOMSwap',
+    controllers: 'DisableControllers',
+    'device and time span': 'IODeviceLatencyTargetSec',
+    'weight, 1 to 10000': 'IOWeight StartupIOWeight',
+    'address prefixes': 'IPAddressAllow IPAddressDeny',
+    paths: 'IPEgressFilterPath IPIngressFilterPath',
+    interfaces: 'RestrictNetworkInterfaces',
+    'slice name': 'Slice',
+    'socket bind rules': 'SocketBindAllow SocketBindDeny',
+    'unsigned integer, percent or infinity': 'TasksMax',
+  },
+  Socket: {
+    boolean: `Accept Broadcast FlushPending FreeBind KeepAlive NoDelay PassCredentials PassPacketInfo PassSecurity
+      RemoveOnStop ReusePort SELinuxContextFromNet Transparent Writable`,
+    'unsigned integer': 'Backlog KeepAliveProbes MaxConnections MaxConnectionsPerSource',
+    enum: 'BindIPv6Only SocketProtocol Timestamping',
+    interface: 'BindToDevice',
+    'time span': 'DeferAcceptSec KeepAliveIntervalSec KeepAliveTimeSec',
+    command: 'ExecStopPre',
+    name: 'FileDescriptorName',
+    'integer or enum': 'IPTOS',
+    integer: 'IPTTL Mark MessageQueueMaxMessages MessageQueueMessageSize Priority',
+    'listen address': `ListenDatagram ListenFIFO ListenMessageQueue ListenNetlink ListenSequentialPacket ListenSpecial
+      ListenStream ListenUSBFunction`,
+    'size, base 1024': 'PipeSize ReceiveBuffer SendBuffer',
+    'service name': 'Service',
+    string: 'SmackLabel SmackLabelIPIn SmackLabelIPOut TCPCongestion',
+    'user or group': 'SocketGroup SocketUser',
+    'octal mode': 'SocketMode',
+    paths: 'Symlinks',
+  },
+  'Socket Mount Automount Path': { 'octal mode': 'DirectoryMode' },
+  'Socket Path': {
+    'unsigned integer': 'TriggerLimitBurst',
+    'time span': 'TriggerLimitIntervalSec',
+  },
+  Swap: {
+    integer: 'Priority',
+    path: 'What',
+  },
+  Timer: {
+    'time span': 'AccuracySec RandomizedDelaySec',
+    boolean: 'FixedRandomDelay OnClockChange OnTimezoneChange Persistent RemainAfterElapse WakeSystem',
+    'timer trigger': 'OnActiveSec OnBootSec OnCalendar OnStartupSec OnUnitActiveSec OnUnitInactiveSec',
+  },
+  'Timer Path': { 'unit name': 'Unit' },
+  Unit: {
+    'unit names': `After Before BindTo BindsTo Conflicts JoinsNamespaceOf OnFailure OnSuccess PartOf
+      PropagateReloadFrom PropagateReloadTo PropagatesReloadTo PropagatesStopTo ReloadPropagatedFrom Requires
+      RequiresOverridable Requisite RequisiteOverridable StopPropagatedFrom Upholds Wants`,
+    boolean: `AllowIsolate DefaultDependencies IgnoreOnIsolate OnFailureIsolate RefuseManualStart RefuseManualStop
+      StopWhenUnneeded`,
+    condition: `AssertACPower AssertArchitecture AssertCPUFeature AssertCPUPressure AssertCPUs AssertCapability
+      AssertControlGroupController AssertCredential AssertEnvironment AssertFirstBoot AssertGroup AssertHost
+      AssertIOPressure AssertKernelCommandLine AssertKernelVersion AssertMemory AssertMemoryPressure AssertOSRelease
+      AssertSecurity AssertUser AssertVirtualization ConditionACPower ConditionArchitecture ConditionCPUFeature
+      ConditionCPUPressure ConditionCPUs ConditionCapability ConditionControlGroupController ConditionCredential
+      ConditionEnvironment ConditionFirmware ConditionFirstBoot ConditionGroup ConditionHost ConditionIOPressure
+      ConditionKernelCommandLine ConditionKernelVersion ConditionMemory ConditionMemoryPressure ConditionOSRelease
+      ConditionSecurity ConditionUser ConditionVirtualization`,
+    'condition path': `AssertDirectoryNotEmpty AssertFileIsExecutable AssertFileNotEmpty AssertNeedsUpdate
+      AssertPathExists AssertPathExistsGlob AssertPathIsDirectory AssertPathIsEncrypted AssertPathIsMountPoint
+      AssertPathIsReadWrite AssertPathIsSymbolicLink ConditionDirectoryNotEmpty ConditionFileIsExecutable
+      ConditionFileNotEmpty ConditionNeedsUpdate ConditionPathExists ConditionPathExistsGlob ConditionPathIsDirectory
+      ConditionPathIsEncrypted ConditionPathIsMountPoint ConditionPathIsReadWrite ConditionPathIsSymbolicLink`,
+    enum: 'CollectMode FailureAction JobTimeoutAction OnFailureJobMode OnSuccessJobMode StartLimitAction SuccessAction',
+    string: 'Description JobTimeoutRebootArgument RebootArgument',
+    URLs: 'Documentation',
+    'exit status': 'FailureActionExitStatus SuccessActionExitStatus',
+    'time span, 0 = infinity': 'JobRunningTimeoutSec JobTimeoutSec',
+    paths: 'RequiresMountsFor',
+    path: 'SourcePath',
+    'unsigned integer': 'StartLimitBurst',
+    'time span': 'StartLimitIntervalSec',
+  },
+  'Unit Service': { 'time span': 'StartLimitInterval' },
+}
+
+/** Keys that differ from the defaults of their type. */
+const exceptions: readonly (readonly [sections: string, keys: string, traits: Traits])[] = [
+  ['Install', 'Alias RequiredBy WantedBy', { split: undefined, reset: true }],
+  ['Install', 'Also', { split: undefined }],
+  ['Mount', 'Type', { reset: false }],
+  [execSections, 'CPUSchedulingPolicy IOSchedulingClass MountFlags NUMAPolicy', { reset: true }],
+  [execSections, 'LogNamespace', { split: undefined }],
+  [execSections, 'MountAPIVFS', { reset: true }],
+  [execSections, 'SystemCallLog', { split: undefined }],
+  [execSections, 'TTYColumns TTYRows', { reset: true }],
+  [killSections, 'KillMode', { reset: true }],
+  [cgroupSections, 'ManagedOOMMemoryPressure ManagedOOMSwap', { reset: true }],
+  ['Socket', 'TCPCongestion', { split: undefined, specifiers: false }],
+  ['Swap', 'Priority', { reset: true }],
+  ['Unit', 'JobTimeoutRebootArgument RebootArgument', { split: undefined }],
+  ['Unit', 'RequiresMountsFor', { split: 'quoted', reset: false }],
 ]
 
 const replacements: readonly (readonly [sections: string, key: string, replacedBy: string])[] = [
@@ -446,44 +391,46 @@ const replacements: readonly (readonly [sections: string, key: string, replacedB
   [cgroupSections, 'StartupCPUShares', 'StartupCPUWeight'],
 ]
 
-function readGroups(): ReadonlyMap<string, ReadonlyMap<string, KnownOption>> {
+function indexOptions(): ReadonlyMap<string, ReadonlyMap<string, KnownOption>> {
   const sections = new Map<string, Map<string, KnownOption>>()
-  for (const [names, type, keys, own] of groups) {
-    const traits: Traits = { ...typeTraits[type], ...own }
-    const { split, list = false, reset = false, specifiers = false } = traits
+  const define = (names: string, keys: string, change: Partial<KnownOption>): void => {
     for (const section of wordList(names)) {
       const known = sections.get(section) ?? new Map<string, KnownOption>()
       sections.set(section, known)
-      for (const key of wordList(keys)) known.set(key, { type, split, list, reset, specifiers })
+      for (const key of wordList(keys)) known.set(key, { ...(known.get(key) ?? plainOption), ...change })
     }
   }
-  for (const [names, key, replacedBy] of replacements) {
-    for (const section of wordList(names)) {
-      const option = sections.get(section)?.get(key)
-      if (option !== undefined) sections.get(section)?.set(key, { ...option, replacedBy })
+  for (const [names, keysByType] of Object.entries(keysBySections)) {
+    // The cast restores the key type that `Object.entries` drops.
+    for (const [type, keys] of Object.entries(keysByType) as [OptionType, string][]) {
+      define(names, keys, { type, ...typeTraits[type] })
     }
   }
+  for (const [names, keys, traits] of exceptions) define(names, keys, traits)
+  for (const [names, key, replacedBy] of replacements) define(names, key, { replacedBy })
   return sections
 }
 
-const removed: readonly (readonly [sections: string, keys: string])[] = [
-  ['Unit', 'IgnoreOnSnapshot'],
-  ['Service', 'BusPolicy SysVStartPriority'],
-  [execSections, 'Capabilities'],
-  [cgroupSections, 'NetClass'],
-]
+const plainOption: KnownOption = { type: 'string', split: undefined, list: false, reset: false, specifiers: false }
 
-const removedOptions: ReadonlySet<string> = new Set(
-  removed.flatMap(([sections, keys]) =>
-    wordList(sections).flatMap((section) => wordList(keys).map((key) => `${section}.${key}`)),
-  ),
-)
+const removedKeys = {
+  Unit: 'IgnoreOnSnapshot',
+  Service: 'BusPolicy SysVStartPriority',
+  [execSections]: 'Capabilities',
+  [cgroupSections]: 'NetClass',
+}
+
+/** The settings in a table of sections and keys, each as `Section.Key`. */
+export const qualifiedKeys = (sections: string, keys: string): readonly string[] =>
+  wordList(sections).flatMap((section) => wordList(keys).map((key) => `${section}.${key}`))
+
+const removedOptions = new Set(Object.entries(removedKeys).flatMap(([sections, keys]) => qualifiedKeys(sections, keys)))
 
 /** Whether the key was removed from systemd, which now ignores it with a specific message. */
 export const isRemovedOption = (section: string, key: string): boolean => removedOptions.has(`${section}.${key}`)
 
 /** Section → key → what is known about it. */
-export const knownOptions: ReadonlyMap<string, ReadonlyMap<string, KnownOption>> = readGroups()
+export const knownOptions: ReadonlyMap<string, ReadonlyMap<string, KnownOption>> = indexOptions()
 
 /** Looks up a key; `undefined` if systemd 252 does not have it in that section. */
 export const knownOption = (section: string, key: string): KnownOption | undefined =>

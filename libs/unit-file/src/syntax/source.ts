@@ -246,7 +246,7 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
 }
 
 /** Whether a line ends in an unescaped backslash. */
-function endsEscaped(text: string): boolean {
+export function endsEscaped(text: string): boolean {
   let count = 0
   while (count < text.length && text.charCodeAt(text.length - 1 - count) === 0x5c) count += 1
   return count % 2 === 1

@@ -83,3 +83,6 @@ export type UnitMessage = {
   /** The name that this is about, where it is not the unit's main one. */
   readonly unit?: string | undefined
 }
+
+/** Lower-cases the start of systemd's message, so that it can be appended to ours. */
+export const uncapitalize = (text: string): string => text.charAt(0).toLowerCase() + text.slice(1)
