@@ -25,7 +25,7 @@ export {
   silentLogger,
   silentMeter,
 } from './ports.ts'
-export { type Err, err, map, type Ok, ok, type Result } from './result.ts'
+export { type Err, err, map, type Ok, ok, type Result, valueOr } from './result.ts'
 export { seededRandom } from './seeded-random.ts'
 export { SetMultimap } from './set-multimap.ts'
 export { createTrigger, type Trigger } from './trigger.ts'

@@ -10,3 +10,7 @@ export const err = <E>(error: E): Err<E> => ({ ok: false, error })
 /** The result with its value replaced; an error passes unchanged. */
 export const map = <T, U, E>(result: Result<T, E>, change: (value: T) => U): Result<U, E> =>
   result.ok ? ok(change(result.value)) : result
+
+/** The value of a result, or `fallback` for an error. */
+export const valueOr = <T, const F>(result: Result<T, unknown>, fallback: F): T | F =>
+  result.ok ? result.value : fallback

@@ -1,27 +1,14 @@
 /** Maps D-Bus error names to `SystemdError` codes. */
 import { SystemdError } from '@cluster/unit-manager'
 
-/** Errors that mean systemd is unreachable, not that it rejected the request. */
-const unavailableErrors: ReadonlySet<string> = new Set([
-  'org.freedesktop.DBus.Error.ServiceUnknown',
-  'org.freedesktop.DBus.Error.NameHasNoOwner',
-  // The bus sends this when the callee disconnects before replying, as systemd does on daemon-reexec.
-  'org.freedesktop.DBus.Error.NoReply',
-  'org.freedesktop.DBus.Error.Disconnected',
-  'org.freedesktop.DBus.Error.NoServer',
-  'org.freedesktop.systemd1.ShuttingDown',
-])
-
-const timeoutErrors: ReadonlySet<string> = new Set([
-  'org.freedesktop.DBus.Error.Timeout',
-  'org.freedesktop.DBus.Error.TimedOut',
-])
-
-const accessErrors: ReadonlySet<string> = new Set([
-  'org.freedesktop.DBus.Error.AccessDenied',
-  'org.freedesktop.DBus.Error.AuthFailed',
-  'org.freedesktop.DBus.Error.InteractiveAuthorizationRequired',
-])
+/**
+ * Errors that mean systemd is unreachable, not that it rejected the request. The bus sends `NoReply` when the callee
+ * disconnects before replying, as systemd does on daemon-reexec.
+ */
+const unavailableErrors =
+  /^org\.freedesktop\.(?:DBus\.Error\.(?:ServiceUnknown|NameHasNoOwner|NoReply|Disconnected|NoServer)|systemd1\.ShuttingDown)$/
+const timeoutErrors = /^org\.freedesktop\.DBus\.Error\.(?:Timeout|TimedOut)$/
+const accessErrors = /^org\.freedesktop\.DBus\.Error\.(?:AccessDenied|AuthFailed|InteractiveAuthorizationRequired)$/
 
 /** systemd's error for an unknown unit. Calls that stop or remove a unit ignore it. */
 export const noSuchUnit = 'org.freedesktop.systemd1.NoSuchUnit'
@@ -32,15 +19,15 @@ export const noSuchUnit = 'org.freedesktop.systemd1.NoSuchUnit'
  * @param what the operation, for the message: `start of a.service`
  */
 export function errorOfReply(what: string, { name, text }: { name: string; text: string }): SystemdError {
-  if (unavailableErrors.has(name)) {
+  if (unavailableErrors.test(name)) {
     return new SystemdError('systemd/unavailable', `${what}: systemd does not answer on the bus: ${text}`, {
       hint: 'check that systemd runs as init of this machine and that dbus.service is active',
     })
   }
-  if (timeoutErrors.has(name)) {
+  if (timeoutErrors.test(name)) {
     return new SystemdError('systemd/timeout', `${what}: ${text}`, { hint: 'see systemctl list-jobs for what it does' })
   }
-  if (accessErrors.has(name)) {
+  if (accessErrors.test(name)) {
     return new SystemdError('systemd/refused', `${what}: systemd does not let us: ${text}`, {
       hint: 'run as root, or allow this user in polkit to manage units and unit files',
     })

@@ -58,13 +58,8 @@ const callsInFlightMax = 64
  *
  * @throws SystemdError `systemd/unavailable`
  */
-export async function connectBus({
-  address,
-  clock,
-  timeoutMs,
-  onSignal,
-  onClosed,
-}: BusOptions): Promise<BusConnection> {
+export async function connectBus(options: BusOptions): Promise<BusConnection> {
+  const { address, clock, timeoutMs, onSignal, onClosed } = options
   // The reject functions of calls in flight, so that a disconnect fails them all.
   const pending = new Set<(error: SystemdError) => void>()
   let state: 'connecting' | 'open' | 'closed' = 'connecting'
@@ -114,8 +109,7 @@ export async function connectBus({
   const inner: unknown = Reflect.get(bus, '_connection')
   if (inner instanceof EventEmitter) inner.on('end', () => hungUp('the bus hung up'))
   bus.on('message', (message: Message) => {
-    if (state !== 'open' || message.type !== MessageType.SIGNAL) return
-    onSignal({ path: message.path, interface: message.interface, member: message.member, body: message.body })
+    if (state === 'open' && message.type === MessageType.SIGNAL) onSignal(message)
   })
 
   try {

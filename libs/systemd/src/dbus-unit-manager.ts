@@ -16,6 +16,7 @@ import {
   type JournalEntry,
   logTailOf,
   nameTaken,
+  requireManageableName,
   SystemdError,
   type UnitManager,
   type UnitRuntime,
@@ -27,9 +28,11 @@ import { isImplicitSlice } from './host-unit-files.ts'
 import { readJournal } from './journal.ts'
 import { createNameConflicts } from './name-conflicts.ts'
 import { stopAndWait } from './stop-and-wait.ts'
+import { callAboutUnit } from './systemd-bus.ts'
 import { createSystemdClient } from './systemd-client.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
+import { inactiveRuntime } from './watched-unit.ts'
 
 export type DbusUnitManagerOptions = {
   /** `unix:path=…`; default is the system bus. */
@@ -99,44 +102,47 @@ export async function openDbusUnitManager({
     connection()
     return new Map(
       files.map(({ name, hash, problem }) => {
-        const seen = watch.runtimeOf(name) ?? { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+        const seen = watch.runtimeOf(name) ?? inactiveRuntime
         const atMostOne = guards.stateOf(name)
         return [name, { ...seen, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) }]
       }),
     )
   }
 
-  async function unload(name: string): Promise<void> {
-    directory.pathOf(name)
+  /** Whether the unit has a file in our directory. Throws for an invalid name, and while disconnected. */
+  async function isLoaded(name: string): Promise<boolean> {
+    requireManageableName(name)
     connection()
-    if (!(await directory.has(name))) return
-    if (!isUnread(name)) {
-      await watch.add([name])
-      // A slice is not stopped, because that would stop the unrelated units in it. They continue without its settings.
-      if (watch.conflictingFileOf(name) === undefined && !isImplicitSlice(name)) {
-        await stopAndWait(name, {
-          requestStop: () => queue(name, 'stop'),
-          watch,
-          hub,
-          timeoutMs: stopTimeoutMs,
-          clock,
-          requireConnection: connection,
-        })
-        // Reset before removing the file: systemd keeps a failed unit in memory even without a file.
-        await resetFailed(name)
-      }
+    return await directory.has(name)
+  }
+
+  /** Whether systemd has read our file, so that a stop hits our unit and not one of the host. */
+  async function isOurs(name: string): Promise<boolean> {
+    if (isUnread(name)) return false
+    await watch.add([name])
+    return watch.conflictingFileOf(name) === undefined
+  }
+
+  async function unload(name: string): Promise<void> {
+    if (!(await isLoaded(name))) return
+    // A slice is not stopped, because that would stop the unrelated units in it. They continue without its settings.
+    if ((await isOurs(name)) && !isImplicitSlice(name)) {
+      const requestStop = () => queue(name, 'stop')
+      await stopAndWait(name, {
+        requestStop,
+        watch,
+        hub,
+        timeoutMs: stopTimeoutMs,
+        clock,
+        requireConnection: connection,
+      })
+      // Reset before removing the file: systemd keeps a failed unit in memory even without a file.
+      await resetFailed(name)
     }
     await forget(name)
   }
 
-  const resetFailed = (name: string): Promise<unknown> =>
-    call({
-      what: `resetting ${name}`,
-      member: 'ResetFailedUnit',
-      signature: 's',
-      body: [name],
-      ignoredErrors: [noSuchUnit],
-    })
+  const resetFailed = (name: string) => call(callAboutUnit(`resetting ${name}`, 'ResetFailedUnit', name))
 
   const members = { start: 'StartUnit', stop: 'StopUnit', restart: 'RestartUnit' } as const
 
@@ -152,9 +158,7 @@ export async function openDbusUnitManager({
   }
 
   async function run(name: string, verb: 'start' | 'restart'): Promise<void> {
-    directory.pathOf(name)
-    connection()
-    if (!(await directory.has(name))) {
+    if (!(await isLoaded(name))) {
       throw new SystemdError('systemd/refused', `${verb} of ${name}: the unit was not loaded by us`, {
         hint: 'load the unit first; units of the machine itself are left alone',
       })
@@ -170,11 +174,7 @@ export async function openDbusUnitManager({
   }
 
   async function stop(name: string): Promise<void> {
-    directory.pathOf(name)
-    connection()
-    if (!(await directory.has(name)) || isUnread(name)) return
-    await watch.add([name])
-    if (watch.conflictingFileOf(name) === undefined) await queue(name, 'stop')
+    if ((await isLoaded(name)) && (await isOurs(name))) await queue(name, 'stop')
   }
 
   await systemd.open()

@@ -2,9 +2,10 @@
  * Finds the host's own unit files. systemd searches its load path in order, for an instance first under its name and
  * then under its template's. Rules: systemd.unit(5), "Unit File Load Path".
  */
+
 import { lstat, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { parseUnitName, templateName } from '@cluster/unit-file'
+import { templateOf } from '@cluster/unit-file'
 
 /** A file in systemd's load path that occupies a unit name: a unit file, an alias or a mask. */
 export type HostUnitFile = { readonly path: string; readonly isMask: boolean }
@@ -19,9 +20,7 @@ export async function findHostUnitFile(
   name: string,
   { folders, ownPath }: { readonly folders: readonly string[]; readonly ownPath: string },
 ): Promise<HostUnitFile | undefined> {
-  const parts = parseUnitName(name)
-  const template = parts.ok && parts.value.kind === 'instance' ? templateName(parts.value) : undefined
-  for (const candidate of template === undefined ? [name] : [name, template]) {
+  for (const candidate of new Set([name, templateOf(name) ?? name])) {
     for (const folder of folders) {
       const path = join(folder, candidate)
       const target = await targetOf(path)
@@ -39,13 +38,7 @@ export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
 
 /** Resolves symlinks. Returns undefined for a missing file or a dangling link. */
-export async function targetOf(path: string): Promise<string | undefined> {
-  try {
-    return await realpath(path)
-  } catch {
-    return undefined
-  }
-}
+export const targetOf = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined)
 
 async function isMask(path: string): Promise<boolean> {
   if (path === '/dev/null') return true

@@ -6,6 +6,7 @@ import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promis
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import { environmentOf } from '@cluster/unit-file'
 import {
   type HostUnit,
   type HostUnitFile,
@@ -37,18 +38,9 @@ async function systemctl(...words: readonly string[]): Promise<string> {
 /** Reads the named units; without names, all active services. @throws SystemdError `systemd/unavailable` */
 export async function readHostUnits(names: readonly string[]): Promise<readonly HostUnit[]> {
   const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
-  const said = await systemctl(
-    'show',
-    `--property=${properties}`,
-    '--',
-    ...(names.length === 0 ? ['*.service'] : names),
-  )
-  const units = said
-    .trim()
-    .split('\n\n')
-    .map(
-      (block) => new Map(block.split('\n').map((line) => [line.split('=', 1)[0], line.slice(line.indexOf('=') + 1)])),
-    )
+  const patterns = names.length === 0 ? ['*.service'] : names
+  const shown = await systemctl('show', `--property=${properties}`, '--', ...patterns)
+  const units = shown.split('\n\n').map((block) => environmentOf(block.split('\n')))
   return await Promise.all(
     units
       .filter((unit) => (names.length > 0 ? unit.has('Id') : unit.get('ActiveState') === 'active'))

@@ -2,8 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import type { JournalEntry } from '@cluster/unit-manager'
-import { requireManageableName, SystemdError } from '@cluster/unit-manager'
+import { type JournalEntry, requireManageableName, SystemdError } from '@cluster/unit-manager'
 import * as v from 'valibot'
 
 export type JournalQuery = {
@@ -29,15 +28,8 @@ const stderrLengthMax = 2000
  *
  * @throws SystemdError `systemd/journal` when journalctl is missing or fails, `systemd/invalid-name`
  */
-export async function* readJournal({
-  unit,
-  invocationId,
-  lines,
-  follow = false,
-  signal,
-  sinceMs,
-  journalctl = 'journalctl',
-}: JournalQuery): AsyncGenerator<JournalEntry> {
+export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalEntry> {
+  const { unit, invocationId, lines, follow = false, signal, sinceMs, journalctl = 'journalctl' } = query
   requireManageableName(unit)
   const stopped = (): boolean => signal?.aborted === true
   if (stopped()) return
@@ -95,24 +87,23 @@ export async function* readJournal({
  * @param unit the queried unit, used for entries without a unit field
  */
 export function readEntry(line: string, unit: string): JournalEntry | undefined {
-  const fields = parseObject(line)
-  const microseconds = Number(textOf(fields?.['__REALTIME_TIMESTAMP']))
-  if (fields === undefined || !Number.isFinite(microseconds)) return undefined
-  const pid = numberOf(fields['_PID'] ?? fields['SYSLOG_PID'])
-  const priority = numberOf(fields['PRIORITY'])
-  const program = textOf(fields['SYSLOG_IDENTIFIER'] ?? fields['_COMM'])
-  const invocationId = textOf(fields['INVOCATION_ID'] ?? fields['_SYSTEMD_INVOCATION_ID'])
+  // The last line may be truncated when we kill journalctl.
+  const { success, output: fields } = v.safeParse(journalLine, line)
+  const microseconds = Number(success ? fields['__REALTIME_TIMESTAMP'] : undefined)
+  if (!success || !Number.isFinite(microseconds)) return undefined
   return {
     timeMs: microseconds / 1000,
-    message: textOf(fields['MESSAGE']) ?? '',
-    // systemd's own lines about a unit carry it in UNIT; _SYSTEMD_UNIT is then init.scope
-    unit: textOf(fields['UNIT']) ?? textOf(fields['_SYSTEMD_UNIT']) ?? unit,
-    pid,
-    priority,
-    program,
-    invocationId,
+    message: fields['MESSAGE'] ?? '',
+    // In systemd's own messages about a unit, UNIT names the unit, and _SYSTEMD_UNIT is init.scope.
+    unit: fields['UNIT'] ?? fields['_SYSTEMD_UNIT'] ?? unit,
+    pid: numberOf(fields['_PID'] ?? fields['SYSLOG_PID']),
+    priority: numberOf(fields['PRIORITY']),
+    program: fields['SYSLOG_IDENTIFIER'] ?? fields['_COMM'],
+    invocationId: fields['INVOCATION_ID'] ?? fields['_SYSTEMD_INVOCATION_ID'],
   }
 }
+
+const journalLine = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.pipe(v.unknown(), v.transform(textOf))))
 
 /**
  * Decodes a journal field. It is a string, a byte array (binary or control characters), or an array of those if
@@ -126,16 +117,4 @@ function textOf(field: unknown): string | undefined {
   return items.map(textOf).find((text) => text !== undefined)
 }
 
-function numberOf(field: unknown): number | undefined {
-  const text = textOf(field)
-  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
-}
-
-function parseObject(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    return v.parse(v.record(v.string(), v.unknown()), JSON.parse(line))
-  } catch {
-    // The last line may be truncated when we kill journalctl.
-    return undefined
-  }
-}
+const numberOf = (text = ''): number | undefined => (/^\d{1,15}$/.test(text) ? Number(text) : undefined)

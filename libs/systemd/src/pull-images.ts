@@ -2,8 +2,9 @@
  * Pulls a unit's container images when it is loaded, so that a later start is fast. Images that are present are not
  * updated.
  */
+
 import type { Logger } from '@cluster/prelude'
-import { containerRuns, readOptions } from '@cluster/unit-file'
+import { containerRuns, optionsOfText } from '@cluster/unit-file'
 import { canPrePull } from '@cluster/unit-manager'
 import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
@@ -12,8 +13,7 @@ export function createImagePuller(log: Logger, run: RunCommand = runAsTransientU
   const wanted = new Set<string>()
   let last: Promise<void> = Promise.resolve()
   return (text) => {
-    const options = readOptions(text)
-    for (const { section, name, value } of options.ok ? options.value : []) {
+    for (const { section, name, value } of optionsOfText(text)) {
       if (section !== 'Service' || !name.startsWith('ExecStart')) continue
       for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
         const key = `${client} ${image}`

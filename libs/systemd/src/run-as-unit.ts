@@ -13,14 +13,8 @@ const timeoutMs = 3_600_000
 export const runAsTransientUnit: RunCommand = (argv) =>
   new Promise((resolve) => {
     // Escape `$`, which systemd would expand as a variable.
-    const words = [
-      '--quiet',
-      '--collect',
-      '--wait',
-      '--pipe',
-      '--',
-      ...argv.map((word) => word.replaceAll('$', '$$$$')),
-    ]
+    const escaped = argv.map((word) => word.replaceAll('$', '$$$$'))
+    const words = ['--quiet', '--collect', '--wait', '--pipe', '--', ...escaped]
     execFile('systemd-run', words, { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024 }, (error, _stdout, stderr) =>
       resolve(error === null ? undefined : stderr || error.message),
     )

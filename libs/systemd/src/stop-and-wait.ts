@@ -20,10 +20,8 @@ export async function stopAndWait(name: string, options: StopOptions): Promise<v
   const late = new AbortController()
   const changes = hub.listen(late.signal)[Symbol.asyncIterator]()
   const done = new AbortController()
-  clock.sleep(timeoutMs, done.signal).then(
-    () => late.abort(),
-    () => late.abort(),
-  )
+  const giveUp = (): void => late.abort()
+  clock.sleep(timeoutMs, done.signal).then(giveUp, giveUp)
   try {
     await requestStop()
     for (;;) {

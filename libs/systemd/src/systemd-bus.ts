@@ -33,6 +33,15 @@ const notFoundErrors: readonly string[] = [
 export const callManager = (connection: BusConnection, call: ManagerCall): Promise<readonly unknown[] | undefined> =>
   connection.call({ ...call, destination: systemdName, path: managerPath, interface: managerInterface })
 
+/** A call of the Manager interface that takes a unit's name, and gives undefined if systemd has no such unit. */
+export const callAboutUnit = (what: string, member: string, name: string): ManagerCall => ({
+  what,
+  member,
+  signature: 's',
+  body: [name],
+  ignoredErrors: [noSuchUnit],
+})
+
 /** Reads a property of a systemd object. Returns undefined if the object or the property does not exist. */
 export async function readProperty(
   connection: BusConnection,
@@ -56,35 +65,28 @@ export async function readProperty(
  * file only once, signals the unit's changes, and keeps the result of its last invocation.
  */
 export const refUnit = (connection: BusConnection, name: string): Promise<unknown> =>
-  connection.call({
-    what: `reference to ${name}`,
-    destination: systemdName,
-    path: unitObjectPath(name),
-    interface: unitInterface,
-    member: 'Ref',
-  })
+  connection.call({ ...unitObject(name), what: `reference to ${name}`, member: 'Ref' })
 
-export const unrefUnit = (connection: BusConnection, name: string): Promise<unknown> =>
-  connection.call({
-    what: `end of the reference to ${name}`,
-    destination: systemdName,
-    path: unitObjectPath(name),
-    interface: unitInterface,
-    member: 'Unref',
-    ignoredErrors: [...notFoundErrors, 'org.freedesktop.systemd1.NotReferenced'],
-  })
+const unitObject = (name: string) => ({
+  destination: systemdName,
+  path: unitObjectPath(name),
+  interface: unitInterface,
+})
+
+export function unrefUnit(connection: BusConnection, name: string): Promise<unknown> {
+  const ignoredErrors = [...notFoundErrors, 'org.freedesktop.systemd1.NotReferenced']
+  const what = `end of the reference to ${name}`
+  return connection.call({ ...unitObject(name), what, member: 'Unref', ignoredErrors })
+}
 
 /** Lists the states of the named units. systemd loads each unit that is not in memory from its file. */
 export async function listUnits(connection: BusConnection, names: readonly string[]): Promise<readonly ListedUnit[]> {
   if (names.length === 0) return []
   const call = { what: 'list of units', member: 'ListUnitsByNames', signature: 'as', body: [names] }
-  const rows = (await callManager(connection, call))?.[0]
-  if (!Array.isArray(rows)) return []
+  const rows = itemsOf((await callManager(connection, call))?.[0])
   // Rows are in request order. The name in a row is the unit's primary name, which differs for an alias.
   return names.flatMap((name, index) => {
-    const row: unknown = rows[index]
-    if (!Array.isArray(row)) return []
-    const [, , loadState, activeState, subState]: unknown[] = row
+    const [, , loadState, activeState, subState] = itemsOf(rows[index])
     if (typeof loadState !== 'string' || typeof activeState !== 'string' || typeof subState !== 'string') return []
     return [{ name, loadState, activeState, subState }]
   })
@@ -93,14 +95,7 @@ export async function listUnits(connection: BusConnection, names: readonly strin
 /** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */
 export async function isUpWithoutFile(connection: BusConnection, name: string): Promise<boolean> {
   // Unlike `LoadUnit`, `GetUnit` finds only units that are already in memory.
-  const call = {
-    what: `search for ${name}`,
-    member: 'GetUnit',
-    signature: 's',
-    body: [name],
-    ignoredErrors: [noSuchUnit],
-  }
-  const [path]: readonly unknown[] = (await callManager(connection, call)) ?? []
+  const [path] = (await callManager(connection, callAboutUnit(`search for ${name}`, 'GetUnit', name))) ?? []
   if (typeof path !== 'string') return false
   const [loadState, activeState, fragment] = await Promise.all(
     ['LoadState', 'ActiveState', 'FragmentPath'].map((key) =>
@@ -113,3 +108,6 @@ export async function isUpWithoutFile(connection: BusConnection, name: string): 
 /** Unwraps a D-Bus variant. */
 export const variantValue = (variant: unknown): unknown =>
   typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined
+
+/** The items of a D-Bus array or struct; none for any other value. */
+export const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])

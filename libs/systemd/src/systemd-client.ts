@@ -1,9 +1,11 @@
 /** A D-Bus connection to systemd that reconnects automatically until it is closed. */
+
 import { backoffMs, type Clock, type Logger } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { type BusConnection, type BusSignal, connectBus } from './bus.ts'
 import {
   callManager,
+  itemsOf,
   type ManagerCall,
   managerInterface,
   managerPath,
@@ -67,25 +69,12 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
       onClosed: (reason) => onConnectionLost(connection, reason),
     })
     try {
-      for (const rule of matches) {
-        await connection.call({
-          what: 'subscription to changes',
-          destination: busName,
-          path: busPath,
-          interface: busName,
-          member: 'AddMatch',
-          signature: 's',
-          body: [rule],
-        })
-      }
-      await callManager(connection, { what: 'subscription to changes', member: 'Subscribe' })
-      const searched = await readProperty(connection, {
-        what: 'folders of unit files',
-        path: managerPath,
-        from: managerInterface,
-        key: 'UnitPath',
-      })
-      folders = Array.isArray(searched) ? searched.filter((folder) => typeof folder === 'string') : []
+      const what = 'subscription to changes'
+      const addMatch = { what, destination: busName, path: busPath, interface: busName, member: 'AddMatch' }
+      for (const rule of matches) await connection.call({ ...addMatch, signature: 's', body: [rule] })
+      await callManager(connection, { what, member: 'Subscribe' })
+      const unitPath = { what: 'folders of unit files', path: managerPath, from: managerInterface, key: 'UnitPath' }
+      folders = itemsOf(await readProperty(connection, unitPath)).filter((folder) => typeof folder === 'string')
       if (!connection.isOpen() || closing.signal.aborted) throw new SystemdError('systemd/unavailable', 'lost again')
     } catch (error) {
       connection.close()

@@ -1,15 +1,17 @@
-import type { UnitExit } from '@cluster/unit-manager'
+/** Reads the properties that explain a unit's state: its unmet condition, its failed command, the cause of a failed job. */
+
 import {
   activityOf,
   dependencyFailed,
   hasEnded,
   serviceAlreadyActive,
   triggerNotLoaded,
+  type UnitExit,
   unitTypeOf,
 } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
-import { listUnits, readProperty, unitInterface } from './systemd-bus.ts'
+import { itemsOf, listUnits, readProperty, unitInterface } from './systemd-bus.ts'
 import {
   commandKeys,
   failedCommandOf,
@@ -53,10 +55,8 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
 
   async function unmetCondition(unit: WatchedUnit): Promise<string | undefined> {
     const { properties } = unit
-    const [testedAt, assertedAt] = [
-      numberOf(properties['ConditionTimestampMonotonic']),
-      numberOf(properties['AssertTimestampMonotonic']),
-    ]
+    const testedAt = numberOf(properties['ConditionTimestampMonotonic'])
+    const assertedAt = numberOf(properties['AssertTimestampMonotonic'])
     if (testedAt > 0 && properties['ConditionResult'] === false)
       return unmetConditionOf(await ofUnit(unit, 'Conditions'))
     // systemd checks conditions before assertions, so an older assertion result belongs to an earlier start.
@@ -95,11 +95,9 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
 
   async function whyDependency(unit: WatchedUnit): Promise<string | undefined> {
     const keys = ['Requires', 'BindsTo', 'Requisite']
-    const names = (await Promise.all(keys.map((key) => ofUnit(unit, key)))).flat()
-    const others = await listUnits(
-      connection(),
-      names.filter((name) => typeof name === 'string'),
-    )
+    const lists = await Promise.all(keys.map((key) => ofUnit(unit, key)))
+    const names = lists.flat().filter((name) => typeof name === 'string')
+    const others = await listUnits(connection(), names)
     const blamed =
       others.find(({ activeState }) => activeState === 'failed') ??
       others.find(({ loadState }) => loadState !== 'loaded') ??
@@ -108,8 +106,7 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
   }
 
   async function whyTrigger(unit: WatchedUnit): Promise<string | undefined> {
-    const triggers = await ofUnit(unit, 'Triggers')
-    const [name]: readonly unknown[] = Array.isArray(triggers) ? triggers : []
+    const [name] = itemsOf(await ofUnit(unit, 'Triggers'))
     if (typeof name !== 'string') return undefined
     const [other] = await listUnits(connection(), [name])
     if (other?.loadState !== 'loaded') return triggerNotLoaded(name)

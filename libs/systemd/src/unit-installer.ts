@@ -1,24 +1,15 @@
+/** Writes unit files, links and enables them in systemd, and reloads systemd when that is needed. */
+
 import type { Logger } from '@cluster/prelude'
-import { atMostOneOfText } from '@cluster/unit-file'
-import type { ChangeHub } from '@cluster/unit-manager'
-import { type LoadableUnit, nameTaken, SystemdError, type UnitManager } from '@cluster/unit-manager'
+import { atMostOneOfText, installOptions, installSectionNames, renderOptions } from '@cluster/unit-file'
+import { type ChangeHub, type LoadableUnit, nameTaken, SystemdError } from '@cluster/unit-manager'
 import type { UnitDirectory } from '@cluster/unit-manager/unit-directory'
-import { noSuchUnit } from './bus-errors.ts'
-import type { FencingGuards } from './fencing.ts'
-import { withFencingGuard } from './fencing.ts'
-import { installAliases, installSection } from './install-section.ts'
+import { type FencingGuards, withFencingGuard } from './fencing.ts'
 import type { NameConflicts } from './name-conflicts.ts'
 import { createImagePuller } from './pull-images.ts'
+import { callAboutUnit } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
-import { createUnitLinks } from './unit-links.ts'
 import type { UnitWatch } from './unit-watch.ts'
-
-export type UnitInstaller = Pick<UnitManager, 'load' | 'reload'> & {
-  /** Disables a unit and removes its file, without stopping it. */
-  readonly forget: (name: string) => Promise<void>
-  /** Whether the unit was loaded but has not been through a `reload` yet. */
-  readonly isUnread: (name: string) => boolean
-}
 
 export type UnitInstallerOptions = {
   readonly directory: UnitDirectory
@@ -31,11 +22,10 @@ export type UnitInstallerOptions = {
   readonly log: Logger
 }
 
-export function createUnitInstaller(options: UnitInstallerOptions): UnitInstaller {
+export function createUnitInstaller(options: UnitInstallerOptions) {
   const { directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log } = options
   const { call, connection } = systemd
   const pullImages = createImagePuller(log)
-  const { enable, disable } = createUnitLinks(systemd)
   /** Units that were written by `load` and have not been through a `reload` yet. */
   const unread = new Set<string>()
   /**
@@ -54,7 +44,8 @@ export function createUnitInstaller(options: UnitInstallerOptions): UnitInstalle
     // The symlinks of an [Install] section change the dependencies of units that systemd has already loaded.
     if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
     if (isNew) await requireFree(name, name)
-    for (const alias of installAliases(name, unit.text)) if (alias !== name) await requireFree(alias, name)
+    for (const alias of installSectionNames(name, unit.text, 'Alias'))
+      if (alias !== name) await requireFree(alias, name)
     await write(name, unit.text)
     if (seen === undefined) unread.add(name)
     try {
@@ -83,16 +74,24 @@ export function createUnitInstaller(options: UnitInstallerOptions): UnitInstalle
   }
 
   /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
-  const isKnown = async (name: string): Promise<boolean> => {
-    const found = await call({
-      what: `looking for ${name}`,
-      member: 'GetUnit',
-      signature: 's',
-      body: [name],
-      ignoredErrors: [noSuchUnit],
+  const isKnown = async (name: string): Promise<boolean> =>
+    (await call(callAboutUnit(`looking for ${name}`, 'GetUnit', name))) !== undefined
+
+  /** Links the file into systemd's load path, and enables the unit if it has an [Install] section. A reboot undoes both. */
+  async function enable(name: string, path: string, text: string): Promise<void> {
+    const files = { signature: 'asbb', body: [[path], true, true] }
+    await call({ what: `linking ${name}`, member: 'LinkUnitFiles', ...files })
+    if (installSection(text) === '') return
+    const enabled = await call({ what: `enabling ${name}`, member: 'EnableUnitFiles', ...files })
+    if (enabled?.[0] !== false) return
+    throw new SystemdError('systemd/refused', `enabling ${name}: the unit carries no install information`, {
+      hint: 'its [Install] section needs WantedBy=, RequiredBy=, Also= or Alias=, or must go',
     })
-    return found !== undefined
   }
+
+  /** Removes all symlinks of the unit. */
+  const disable = (name: string): Promise<unknown> =>
+    call({ ...callAboutUnit(`disabling ${name}`, 'DisableUnitFiles', name), signature: 'asb', body: [[name], true] })
 
   /** Restores the previous file and symlinks after a failed load. */
   async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {
@@ -108,14 +107,17 @@ export function createUnitInstaller(options: UnitInstallerOptions): UnitInstalle
    */
   async function forget(name: string): Promise<void> {
     isStale = true
-    const disabled = await attempt(() => disable(name))
-    if (disabled instanceof SystemdError && disabled.code !== 'systemd/refused') throw disabled
+    let refusal: unknown
+    await disable(name).catch((error: unknown) => {
+      if (error instanceof SystemdError && error.code !== 'systemd/refused') throw error
+      refusal = error
+    })
     await directory.remove(name)
     guards.define(name, undefined)
     unread.delete(name)
     await watch.remove(name)
     hub.announce([name])
-    if (disabled instanceof Error) throw disabled
+    if (refusal !== undefined) throw refusal
   }
 
   async function reload(): Promise<void> {
@@ -140,14 +142,8 @@ export function createUnitInstaller(options: UnitInstallerOptions): UnitInstalle
     await reload()
   }
 
-  return { load, reload, forget, isUnread: (name) => unread.has(name) }
+  return { load, reload, forget, isUnread: (name: string) => unread.has(name) }
 }
 
-async function attempt(act: () => Promise<unknown>): Promise<Error | undefined> {
-  try {
-    await act()
-    return undefined
-  } catch (error) {
-    return error instanceof Error ? error : new Error(String(error))
-  }
-}
+/** The `[Install]` section in a normalized form for comparison; `''` if there is none. */
+const installSection = (text: string): string => renderOptions(installOptions(text))

@@ -4,8 +4,15 @@
  * @see org.freedesktop.systemd1(5)
  */
 
-import type { UnitExit, UnitRuntime } from '@cluster/unit-manager'
-import { hasEnded, isTerminationSignal, pullsImage, unitTypeOf } from '@cluster/unit-manager'
+import {
+  hasEnded,
+  isTerminationSignal,
+  pullsImage,
+  type UnitExit,
+  type UnitRuntime,
+  unitTypeOf,
+} from '@cluster/unit-manager'
+import { itemsOf } from './systemd-bus.ts'
 
 /**
  * D-Bus properties by name. The Unit interface and the type's interface share one record; their names do not collide.
@@ -86,18 +93,13 @@ export function runtimeOfProperties(
 const [exited, killed, dumped] = [1, 2, 3]
 
 /** How the main process ended. systemd clears these properties at the next start. */
-export function mainExitOf(properties: Properties): UnitExit | undefined {
-  const status = numberOf(properties['ExecMainStatus'])
-  switch (numberOf(properties['ExecMainCode'])) {
-    case exited:
-      return { kind: 'exited', status }
-    case killed:
-      return { kind: 'killed', signal: status }
-    case dumped:
-      return { kind: 'killed', signal: status, dumpedCore: true }
-    default:
-      return undefined
-  }
+const mainExitOf = (properties: Properties): UnitExit | undefined =>
+  exitOf(numberOf(properties['ExecMainCode']), numberOf(properties['ExecMainStatus']))
+
+function exitOf(code: number, status: number): UnitExit | undefined {
+  if (code === exited) return { kind: 'exited', status }
+  if (code === killed) return { kind: 'killed', signal: status }
+  return code === dumped ? { kind: 'killed', signal: status, dumpedCore: true } : undefined
 }
 
 function wasStopped(name: string, properties: Properties, exit: UnitExit | undefined): boolean {
@@ -131,38 +133,29 @@ export const hasMainProcessFailed = (properties: Properties): boolean => {
  * timestamps (start and exit, realtime and monotonic), PID, code, status.
  */
 export function failedCommandOf(key: string, value: unknown): UnitExit | undefined {
-  const commands: readonly unknown[] = Array.isArray(value) ? value : []
-  for (const [index, command] of commands.entries()) {
-    const [, , isIgnored, , , , , , code, status]: readonly unknown[] = Array.isArray(command) ? command : []
-    const exit = isIgnored === true ? undefined : mainExitOf({ ExecMainCode: code, ExecMainStatus: status })
+  for (const [index, [, , isIgnored, , , , , , code, status]] of itemsOf(value).map(itemsOf).entries()) {
+    const exit = isIgnored === true ? undefined : exitOf(numberOf(code), numberOf(status))
     if (exit !== undefined && !isClean(exit)) return { ...exit, command: { key, index } }
   }
   return undefined
 }
 
 /** Whether the running command of an `Exec…` property is an image pull, for which a start may wait much longer. */
-export function isPulling(value: unknown): boolean {
-  const commands: readonly unknown[] = Array.isArray(value) ? value : []
-  return commands.some((command) => {
-    const [, argv, , , , , endedAt, pid]: readonly unknown[] = Array.isArray(command) ? command : []
-    return Array.isArray(argv) && pullsImage(argv.join(' ')) && numberOf(pid) > 0 && numberOf(endedAt) === 0
+export const isPulling = (value: unknown): boolean =>
+  itemsOf(value).some((command) => {
+    const [, argv, , , , , endedAt, pid] = itemsOf(command)
+    return pullsImage(itemsOf(argv).join(' ')) && numberOf(pid) > 0 && numberOf(endedAt) === 0
   })
-}
 
 /**
  * Finds the failed entry in the `Conditions` or `Asserts` property and renders it in unit file syntax. Each row holds:
  * name, trigger flag (`|`), negation (`!`), parameter, result (negative if failed).
  */
 export function unmetConditionOf(value: unknown): string | undefined {
-  const rows: readonly unknown[] = Array.isArray(value) ? value : []
-  const conditions = rows.flatMap((row) => {
-    if (!Array.isArray(row)) return []
-    const [name, isTrigger, isNegated, parameter, outcome]: unknown[] = row
-    const text = `${name}=${isTrigger === true ? '|' : ''}${isNegated === true ? '!' : ''}${parameter}`
-    return [{ text, isTrigger: isTrigger === true, hasFailed: numberOf(outcome) < 0 }]
-  })
-  return (
-    conditions.find(({ isTrigger, hasFailed }) => hasFailed && !isTrigger) ??
-    conditions.find(({ hasFailed }) => hasFailed)
-  )?.text
+  const failed = itemsOf(value)
+    .map(itemsOf)
+    .filter((row) => numberOf(row[4]) < 0)
+  const [name, trigger, negate, parameter] = failed.find((row) => row[1] !== true) ?? failed[0] ?? []
+  if (name === undefined) return undefined
+  return `${name}=${trigger === true ? '|' : ''}${negate === true ? '!' : ''}${parameter}`
 }

@@ -1,8 +1,9 @@
-import { isClusterError } from '@cluster/prelude'
-import type { JobKind } from '@cluster/unit-manager'
-import { activityOf, hasEnded, unitTypeOf } from '@cluster/unit-manager'
+/** Reads the complete state of units from systemd: when they are first watched, and again after a daemon-reload. */
+
+import { getOrCreate, isClusterError } from '@cluster/prelude'
+import { activityOf, hasEnded, type JobKind, unitTypeOf } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
-import { type ListedUnit, listUnits, refUnit } from './systemd-bus.ts'
+import { itemsOf, type ListedUnit, listUnits, refUnit } from './systemd-bus.ts'
 import { createPropertyReader } from './unit-details.ts'
 import {
   interfaceOfType,
@@ -12,7 +13,7 @@ import {
   textOf,
   unitProperties,
 } from './unit-properties.ts'
-import { applyProperties, createWatchedUnit, type WatchedUnit } from './watched-unit.ts'
+import { applyProperties, createWatchedUnit, inactiveRuntime, type WatchedUnit } from './watched-unit.ts'
 
 export type UnitReader = {
   /** Adds the units to the cache, references them and reads their state, unless this connection already has. */
@@ -40,14 +41,8 @@ export type UnitReaderOptions = {
  */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
-export function createUnitReader({
-  units,
-  connection,
-  ownerOf,
-  queued,
-  settle,
-  publish,
-}: UnitReaderOptions): UnitReader {
+export function createUnitReader(options: UnitReaderOptions): UnitReader {
+  const { units, connection, ownerOf, queued, settle, publish } = options
   const { property, ofUnit, ofType } = createPropertyReader(connection)
 
   /** Full reads are serialized, so that no unit is referenced twice. */
@@ -62,27 +57,29 @@ export function createUnitReader({
     const bus = connection()
     if (names.every((name) => units.get(name)?.heldBy === bus)) return
     await serialized(async () => {
-      const fresh = names.map((name) => cachedUnit(units, name)).filter(({ heldBy }) => heldBy !== bus)
-      const held = await Promise.all(fresh.map((unit) => hold(unit, bus)))
-      await readAll(
-        fresh.filter((_unit, index) => held[index]),
-        read,
-      )
+      const all = names.map((name) => getOrCreate(units, name, () => createWatchedUnit(name)))
+      const fresh = all.filter(({ heldBy }) => heldBy !== bus)
+      await holdAndRead(fresh, bus)
     })
+  }
+
+  async function holdAndRead(some: readonly WatchedUnit[], bus: BusConnection): Promise<void> {
+    const held = await Promise.all(some.map(async (unit) => ((await hold(unit, bus)) ? [unit] : [])))
+    await readAll(held.flat(), read)
   }
 
   /** @param readOne reads the remaining properties of one unit after the states are listed */
   async function readAll(some: readonly WatchedUnit[], readOne: typeof read): Promise<void> {
     const bus = connection()
     const before = some.map((unit) => ({ unit, signalCount: unit.signalCount, job: unit.job }))
-    const rows = await listUnits(
-      bus,
-      some.map(({ name }) => name),
-    )
-    const listed = new Map(rows.map((row) => [row.name, row]))
+    const names = some.map(({ name }) => name)
+    const listed = new Map((await listUnits(bus, names)).map((row) => [row.name, row]))
     await Promise.all(
       before.map(async ({ unit, ...asOf }) => {
-        await readOne(unit, { ...(listed.get(unit.name) ?? notThere(unit.name)), ...asOf })
+        await readOne(unit, {
+          ...(listed.get(unit.name) ?? { ...inactiveRuntime, name: unit.name, loadState: 'not-found' }),
+          ...asOf,
+        })
         unit.heldBy = bus
         settle(unit)
       }),
@@ -150,7 +147,7 @@ export function createUnitReader({
       ofUnit(unit, 'FragmentPath'),
       loadState === 'loaded' ? undefined : ofUnit(unit, 'LoadError'),
     ])
-    const [name, text]: readonly unknown[] = Array.isArray(loadError) ? loadError : []
+    const [name, text] = itemsOf(loadError)
     unit.loadState = loadState
     unit.loadError = textOf(text) ?? textOf(name)
     unit.takenBy = loadState === 'masked' ? undefined : await ownerOf(unit.name, textOf(fragment) ?? '')
@@ -160,7 +157,7 @@ export function createUnitReader({
    * Picks up a job that was queued before this process started, or completes one that ended while we were disconnected.
    */
   async function findJob(unit: WatchedUnit, found: unknown): Promise<void> {
-    const [id, path]: readonly unknown[] = Array.isArray(found) ? found : []
+    const [id, path] = itemsOf(found)
     const isThere = numberOf(id) > 0 && typeof path === 'string'
     if (unit.job?.result === 'running' && (!isThere || path !== unit.job.path)) {
       unit.jobEnd ??= endSeen(unit.job.kind, textOf(unit.properties['ActiveState']) ?? 'inactive')
@@ -175,32 +172,13 @@ export function createUnitReader({
       const bus = connection()
       const known = [...units.values()].filter(({ heldBy }) => heldBy === bus)
       const refused = known.filter(({ isRefused }) => isRefused)
-      const held = await Promise.all(refused.map((unit) => hold(unit, bus)))
-      await readAll(
-        refused.filter((_unit, index) => held[index]),
-        read,
-      )
-      await readAll(
-        known.filter(({ isRefused }) => !isRefused),
-        readChanged,
-      )
+      await holdAndRead(refused, bus)
+      const held = known.filter(({ isRefused }) => !isRefused)
+      await readAll(held, readChanged)
     })
 
   return { add, reread, idle: () => reading }
 }
-
-function cachedUnit(units: Map<string, WatchedUnit>, name: string): WatchedUnit {
-  const unit = units.get(name) ?? createWatchedUnit(name)
-  units.set(name, unit)
-  return unit
-}
-
-const notThere = (name: string): ListedUnit => ({
-  name,
-  loadState: 'not-found',
-  activeState: 'inactive',
-  subState: 'dead',
-})
 
 /** Infers a job's result from the unit's state, when its `JobRemoved` signal was missed. */
 function endSeen(kind: JobKind, activeState: string): string {

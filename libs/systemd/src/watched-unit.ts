@@ -1,5 +1,5 @@
-import type { UnitExit, UnitJob, UnitRuntime } from '@cluster/unit-manager'
-import { hasEnded, nameTaken } from '@cluster/unit-manager'
+/** The cached state of one unit, and how systemd's signals update it. */
+import { hasEnded, nameTaken, type UnitExit, type UnitJob, type UnitRuntime } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitInterface, variantValue } from './systemd-bus.ts'
 import {
@@ -19,9 +19,9 @@ type Job = UnitJob & { readonly path: string; readonly why?: string | undefined 
 export type WatchedUnit = {
   readonly name: string
   /** The connection that holds the `Ref` on the unit. After a reconnect the unit must be referenced again. */
-  heldBy: BusConnection | undefined
+  heldBy?: BusConnection | undefined
   loadState: string
-  loadError: string | undefined
+  loadError?: string | undefined
   properties: Record<string, unknown>
   /**
    * Changes to the type's interface. They are buffered until the signal for the Unit interface follows, then applied
@@ -31,17 +31,17 @@ export type WatchedUnit = {
   /** Counts applied `PropertiesChanged` signals, to detect that a signal overtook a read. */
   signalCount: number
   /** The path of a host unit file with the same name. */
-  takenBy: string | undefined
+  takenBy?: string | undefined
   run: {
-    readonly invocationId: string | undefined
+    readonly invocationId?: string
     /** The host unit file that this invocation was started from, if it was not started from ours. */
-    readonly from: string | undefined
-    failedCommand: UnitExit | undefined
+    readonly from?: string | undefined
+    failedCommand?: UnitExit | undefined
   }
-  unmet: { condition: string | undefined; asOf: string }
-  job: Job | undefined
+  unmet: { condition?: string | undefined; asOf: string }
+  job?: Job | undefined
   /** The result from `JobRemoved`, until it is processed. */
-  jobEnd: string | undefined
+  jobEnd?: string | undefined
   isDirty: boolean
   /** systemd rejected the `Ref` call. */
   isRefused: boolean
@@ -49,7 +49,7 @@ export type WatchedUnit = {
   published: WatchedRuntime
 }
 
-const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+export const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
 
 const trackedProperties: ReadonlySet<string> = new Set([
   'ActiveState',
@@ -61,17 +61,12 @@ const trackedProperties: ReadonlySet<string> = new Set([
 
 export const createWatchedUnit = (name: string): WatchedUnit => ({
   name,
-  heldBy: undefined,
   loadState: 'loaded',
-  loadError: undefined,
   properties: {},
   pendingChanges: {},
   signalCount: 0,
-  takenBy: undefined,
-  run: { invocationId: undefined, from: undefined, failedCommand: undefined },
-  unmet: { condition: undefined, asOf: '' },
-  job: undefined,
-  jobEnd: undefined,
+  run: {},
+  unmet: { asOf: '' },
   isDirty: false,
   isRefused: false,
   isPulling: false,
@@ -94,7 +89,7 @@ export function applyProperties(unit: WatchedUnit, changed: Properties): void {
   Object.assign(unit.properties, changed)
   const invocationId = textOf(unit.properties['InvocationID'])
   if (invocationId === undefined || invocationId === unit.run.invocationId) return
-  unit.run = { invocationId, from: unit.takenBy, failedCommand: undefined }
+  unit.run = { invocationId, from: unit.takenBy }
 }
 
 /** The path of the host's unit file, if a stop would hit the host's unit instead of ours. */

@@ -61,16 +61,24 @@ export {
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
-export { readOptions, type UnitRules } from './fleet/read-options.ts'
+export { optionsOfText, readOptions, type UnitRules } from './fleet/read-options.ts'
 export { checkUnitName, problemText, sizeProblems } from './fleet/read-unit.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export { triggeredBy } from './fleet/triggered-unit.ts'
 export { hashOptions, hashStored, shortHash } from './fleet/unit-hash.ts'
+export { installOptions, installSectionNames } from './install/install-section.ts'
 export type { LintOmission } from './lint/collector.ts'
 export { omissionText } from './lint/omission-text.ts'
-export { goEscapeName, goEscapePath, goUnescapeName, goUnescapePath, pathRemark } from './names/escape.ts'
+export {
+  escapeBusLabel,
+  goEscapeName,
+  goEscapePath,
+  goUnescapeName,
+  goUnescapePath,
+  pathRemark,
+} from './names/escape.ts'
 export { expandInstallSpecifiers, expandSpecifiers } from './names/specifiers.ts'
-export { isLoadableName, templateName, unitTypes } from './names/unit-name.ts'
+export { isLoadableName, templateName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
 export { plainWords, splitWords } from './syntax/words.ts'

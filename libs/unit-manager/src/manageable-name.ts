@@ -8,17 +8,7 @@ import { SystemdError } from './errors.ts'
  * Unit types that exist as files and can be started and stopped. Excluded: `scope` (created only through D-Bus), `swap`
  * (left to the host), and the obsolete `busname` and `snapshot`.
  */
-export const manageableTypes: ReadonlySet<string> = new Set([
-  'service',
-  'socket',
-  'timer',
-  'path',
-  'device',
-  'mount',
-  'automount',
-  'target',
-  'slice',
-])
+const manageableTypes = new Set('service socket timer path device mount automount target slice'.split(' '))
 
 /** systemd's UNIT_NAME_MAX, without the final NUL. */
 export const nameLengthMax = 255

@@ -9,27 +9,19 @@ export type Activity = 'running' | 'starting' | 'stopping' | 'ended' | 'failed' 
  *
  * @see org.freedesktop.systemd1(5), property ActiveState
  */
-export function activityOf(activeState: string): Activity {
-  switch (activeState) {
-    case 'active':
-    case 'reloading':
-    case 'refreshing':
-      return 'running'
-    case 'activating':
-      return 'starting'
-    case 'deactivating':
-      return 'stopping'
-    case 'inactive':
-      return 'ended'
-    case 'failed':
-      return 'failed'
-    // A unit in `maintenance` (systemctl clean) runs none of its processes.
-    case 'maintenance':
-      return 'ended'
-    default:
-      return 'unknown'
-  }
-}
+export const activityOf = (activeState: string): Activity => activities.get(activeState) ?? 'unknown'
+
+const activities = new Map<string, Activity>([
+  ['active', 'running'],
+  ['reloading', 'running'],
+  ['refreshing', 'running'],
+  ['activating', 'starting'],
+  ['deactivating', 'stopping'],
+  ['inactive', 'ended'],
+  // A unit in `maintenance` (systemctl clean) runs none of its processes.
+  ['maintenance', 'ended'],
+  ['failed', 'failed'],
+])
 
 /** Whether the unit is inactive or failed, so that its file can be removed. */
 export const hasEnded = (activeState: string): boolean => {

@@ -4,7 +4,7 @@
  * 31 and 49.
  */
 import { constants, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { chmod, lstat, open, readdir, rm } from 'node:fs/promises'
+import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory, isTemporaryName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
@@ -108,31 +108,18 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     )
   }
 
-  async function read(name: string): Promise<string | undefined> {
-    const file = pathOf(name)
-    try {
-      if (!(await lstat(file)).isFile()) return undefined
-      // The file may have been replaced since `lstat`: do not follow a symlink or block on a FIFO.
-      const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-      try {
-        return Buffer.from(withoutLocalAdditions(await handle.readFile())).toString('utf8')
-      } finally {
-        await handle.close()
-      }
-    } catch (error) {
-      if (errnoOf(error) === 'ENOENT') return undefined
-      throw directoryError('read', file, error)
-    }
-  }
-
   async function has(name: string): Promise<boolean> {
     const file = pathOf(name)
-    try {
-      return (await lstat(file)).isFile()
-    } catch (error) {
-      if (errnoOf(error) === 'ENOENT') return false
-      throw directoryError('read', file, error)
-    }
+    return (await unlessMissing(file, () => lstat(file)))?.isFile() === true
+  }
+
+  async function read(name: string): Promise<string | undefined> {
+    if (!(await has(name))) return undefined
+    const file = pathOf(name)
+    // The file may have been replaced since `lstat`: do not follow a symlink or block on a FIFO.
+    const flag = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+    const bytes = await unlessMissing(file, () => readFile(file, { flag }))
+    return bytes && Buffer.from(withoutLocalAdditions(bytes)).toString('utf8')
   }
 
   async function remove(name: string): Promise<void> {
@@ -165,15 +152,14 @@ async function onDisk<T>(what: string, path: string, act: () => Promise<T>): Pro
   try {
     return await act()
   } catch (error) {
-    throw error instanceof SystemdError ? error : directoryError(what, path, error)
+    if (error instanceof SystemdError) throw error
+    const hint = 'check that units_directory names a folder this user may write to, with space left'
+    throw new SystemdError('systemd/directory', `cannot ${what} ${path}`, { hint, cause: error })
   }
 }
 
-const directoryError = (what: string, path: string, cause: unknown): SystemdError =>
-  new SystemdError('systemd/directory', `cannot ${what} ${path}`, {
-    hint: 'check that units_directory names a folder this user may write to, with space left',
-    cause,
-  })
+const unlessMissing = <T>(path: string, read: () => Promise<T>): Promise<T | undefined> =>
+  onDisk('read', path, () => read().catch((error) => (errnoOf(error) === 'ENOENT' ? undefined : Promise.reject(error))))
 
 const errnoOf = (error: unknown): unknown => (error instanceof Error && 'code' in error ? error.code : undefined)
 

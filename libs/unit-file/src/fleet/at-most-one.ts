@@ -1,9 +1,10 @@
 /** Reads the fencing settings of a unit with `[X-Fleet] AtMostOne=true`. See docs/at-most-one.md. */
+
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { type ContainerRun, containerRuns, runOption } from '../values/container-run.ts'
 import { parseTimeSpan } from '../values/scalars.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
-import { readOptions } from './read-options.ts'
+import { optionsOfText } from './read-options.ts'
 import { hasAtMostOne } from './requirements.ts'
 
 export type AtMostOne = {
@@ -32,10 +33,8 @@ export function readAtMostOne(unitName: string, options: readonly UnitOption[]):
 }
 
 /** Like `readAtMostOne`, from the text of a unit file. */
-export function atMostOneOfText(unitName: string, text: string): AtMostOne | undefined {
-  const options = readOptions(text)
-  return options.ok ? readAtMostOne(unitName, options.value) : undefined
-}
+export const atMostOneOfText = (unitName: string, text: string): AtMostOne | undefined =>
+  readAtMostOne(unitName, optionsOfText(text))
 
 export const isStopTimeout = (key: string): boolean => key === 'TimeoutStopSec' || key === 'TimeoutSec'
 

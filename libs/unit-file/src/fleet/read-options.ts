@@ -2,7 +2,7 @@
  * Parses a unit file into its list of options, the canonical form in which units are stored, hashed and sent. Rules:
  * docs/rules/unit-files.md §2; differences from fleet 1.0: docs/compatibility/fleet-v1.md.
  */
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteStringOfText } from '../syntax/byte-text.ts'
 import {
   type AssignmentBlock,
@@ -41,6 +41,9 @@ export function readOptions(
   }
   return ok(options)
 }
+
+/** Like `readOptions`, but a text that cannot be parsed has no options. */
+export const optionsOfText = (text: string): readonly UnitOption[] => valueOr(readOptions(text), [])
 
 /** A part of a unit file that makes the cluster reject the unit. */
 export type RefusedBlock = OverlongBlock | JunkBlock

@@ -13,31 +13,20 @@ export type EscapeError = {
  * The text as part of a unit name: `/` becomes `-`; a leading dot and every byte but `A–Z a–z 0–9 : _ .` becomes
  * `\xhh`. `unescapeName` undoes it.
  */
-export function escapeName(text: string): string {
-  return escapeBytes(byteStringOfText(text), hexEscape)
-}
+export const escapeName = (text: string): string => escapeBytes(text, mustBeEscaped)
+
+const mustBeEscaped = /^\.|[^A-Za-z0-9:_.]/g
 
 /**
  * The text of an escaped part of a name: `-` becomes `/`, `\xhh` its byte (bytes that are not UTF-8 become
  * U+DC80…U+DCFF, as everywhere here). A zero byte ends the text, as it does in systemd.
  */
 export function unescapeName(escaped: string): Result<string, EscapeError> {
-  const bytes = byteStringOfText(escaped)
-  let text = ''
-  for (let index = 0; index < bytes.length; index++) {
-    const char = bytes.charAt(index)
-    if (char === '\\') {
-      const digits = /^x[0-9a-fA-F]{2}/.exec(bytes.slice(index + 1, index + 4))
-      if (digits === null) return err({ kind: 'bad-escape', message: badEscape(escaped) })
-      text += String.fromCharCode(Number.parseInt(digits[0].slice(1), 16))
-      index += 3
-    } else text += char === '-' ? '/' : char
+  if (/\\(?!x[0-9a-fA-F]{2})/.test(escaped)) {
+    return err({ kind: 'bad-escape', message: `in “${escaped}” a \\ is not followed by x and two hexadecimal digits` })
   }
-  const end = text.indexOf('\0')
-  return ok(textOfByteString(end === -1 ? text : text.slice(0, end)))
+  return ok(unescapeBytes(escaped, /-|\\x(..)/g).replace(/\0.*/s, ''))
 }
-
-const badEscape = (escaped: string): string => `in “${escaped}” a \\ is not followed by x and two hexadecimal digits`
 
 /**
  * Escapes a path for the name of a device, mount, swap or automount unit: `/dev/sda` becomes `dev-sda`, the root `-`.
@@ -75,53 +64,34 @@ export function unescapePath(escaped: string): Result<string, EscapeError> {
   return ok(path)
 }
 
+/** Escapes a text for a D-Bus object path, like systemd's `bus_label_escape`: `a.service` becomes `a_2eservice`. */
+export const escapeBusLabel = (text: string): string =>
+  byteStringOfText(text).replace(/^\d|[^A-Za-z0-9]/g, (byte) => hexEscape(byte).replace('\\x', '_')) || '_'
+
 /** `escapeName` as go-systemd does it: bytes below 16 get one digit only. */
-export const goEscapeName = (text: string): string => escapeBytes(byteStringOfText(text), goHexEscape)
+export const goEscapeName = (text: string): string =>
+  escapeBytes(text, mustBeEscaped, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`)
 
 /** `unescapeName` as go-systemd does it: invalid escapes, and `\x80` and above, stay as written. Never fails. */
-export const goUnescapeName = (escaped: string): string => textOfByteString(goUnescapeBytes(byteStringOfText(escaped)))
+export const goUnescapeName = (escaped: string): string =>
+  // Go parses the two characters as a signed 8-bit number, so a sign is accepted and 0x80 and above overflow.
+  unescapeBytes(escaped, /-|\\x([0-7+-][0-9a-fA-F])/g)
 
 /** `escapePath` as go-systemd does it: repeated slashes are merged, and `.` and `..` get no special treatment. */
-export function goEscapePath(path: string): string {
-  const joined = path
-    .split('/')
-    .filter((part) => part !== '')
-    .join('/')
-  return joined === '' ? '-' : goEscapeName(joined)
-}
+export const goEscapePath = (path: string): string => goEscapeName(path.split('/').filter(Boolean).join('/')) || '-'
 
 /** `unescapePath` as go-systemd does it: a `/` is put in front if there is none; nothing is refused. */
-export function goUnescapePath(escaped: string): string {
-  const text = goUnescapeName(escaped)
-  return text.startsWith('/') ? text : `/${text}`
-}
+export const goUnescapePath = (escaped: string): string => goUnescapeName(escaped).replace(/^\/?/, '/')
 
-function escapeBytes(bytes: string, toHex: (code: number) => string): string {
-  let escaped = ''
-  for (let index = 0; index < bytes.length; index++) {
-    const char = bytes.charAt(index)
-    if (char === '/') escaped += '-'
-    else if (/[A-Za-z0-9:_.]/.test(char) && !(index === 0 && char === '.')) escaped += char
-    else escaped += toHex(char.charCodeAt(0))
-  }
-  return escaped
-}
+/** Replaces each byte that `forbidden` matches: `/` by `-`, and any other by its escape. */
+export const escapeBytes = (text: string, forbidden: RegExp, toEscape = hexEscape): string =>
+  byteStringOfText(text).replace(forbidden, (byte) => (byte === '/' ? '-' : toEscape(byte)))
 
-/** A byte as `\xhh`. */
-export const hexEscape = (code: number): string => `\\x${code.toString(16).padStart(2, '0')}`
+const hexEscape = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`
 
-const goHexEscape = (code: number): string => `\\x${code.toString(16)}`
-
-function goUnescapeBytes(bytes: string): string {
-  let text = ''
-  for (let index = 0; index < bytes.length; index++) {
-    const char = bytes.charAt(index)
-    // Go parses the two characters as a signed 8-bit number, so a sign is accepted and 0x80 and above overflow.
-    const digits = /^\\x([0-7][0-9a-fA-F]|[+-][0-9a-fA-F])/.exec(bytes.slice(index, index + 4))?.[1]
-    if (digits !== undefined) {
-      text += String.fromCharCode(Number.parseInt(digits, 16) & 0xff)
-      index += 3
-    } else text += char === '-' ? '/' : char
-  }
-  return text
+/** @param escapes matches `-`, or an escape with its hexadecimal digits as the first group */
+function unescapeBytes(escaped: string, escapes: RegExp): string {
+  const byteOf = (_escape: string, digits?: string) =>
+    digits === undefined ? '/' : String.fromCharCode(Number.parseInt(digits, 16) & 0xff)
+  return textOfByteString(byteStringOfText(escaped).replace(escapes, byteOf))
 }

@@ -1,7 +1,9 @@
 /** Parses and validates systemd unit names: `prefix[@instance].type`. docs/rules/unit-files.md §5. */
-import { type Brand, err, ok, type Result } from '@cluster/prelude'
-import { byteLength, byteStringOfText } from '../syntax/byte-text.ts'
-import { type EscapeError, escapeName, escapePath, hexEscape, unescapePath } from './escape.ts'
+
+import { type Brand, err, ok, type Result, valueOr } from '@cluster/prelude'
+import { byteLength } from '../syntax/byte-text.ts'
+import { wordSet } from '../syntax/words.ts'
+import { type EscapeError, escapeBytes, escapeName, escapePath, unescapePath } from './escape.ts'
 import { hashedName, isHashedName } from './hashed-name.ts'
 import { simplifyPath } from './path-text.ts'
 
@@ -47,7 +49,8 @@ export type UnitNameError = {
 /** Longest unit name in bytes, type included. */
 export const unitNameBytesMax = 255
 
-const instantiableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'timer', 'path'])
+/** The types of units that can have templates and instances. */
+export const instantiableTypes = wordSet('service socket target timer path')
 
 /** The parts of a valid unit name, or the first rule that it breaks. */
 export function parseUnitName(input: string): Result<UnitNameParts, UnitNameError> {
@@ -65,10 +68,7 @@ export function parseUnitName(input: string): Result<UnitNameParts, UnitNameErro
 }
 
 /** Like `parseUnitName`, for callers that do not need the reason: undefined for an invalid name. */
-export function unitNameParts(input: string): UnitNameParts | undefined {
-  const parts = parseUnitName(input)
-  return parts.ok ? parts.value : undefined
-}
+export const unitNameParts = (input: string): UnitNameParts | undefined => valueOr(parseUnitName(input), undefined)
 
 /** Whether the text is a complete valid unit name, a template's included. */
 export const isUnitName = (input: string): input is UnitName => unitNameError(input) === undefined
@@ -162,12 +162,12 @@ export type MangleOptions = { readonly globs?: 'allowed' | 'refused' }
 export function mangleUnitName(text: string, { globs = 'refused' }: MangleOptions = {}): Result<string, UnitNameError> {
   if (isUnitName(text)) return ok(text)
   if (text === '') return err({ kind: 'empty', message: 'a unit name is empty' })
-  if (globs === 'allowed' && isGlob(text) && !/[^A-Za-z0-9:_.\\@[\]!*?-]/u.test(text)) return ok(text)
+  if (globs === 'allowed' && isValidGlob(text)) return ok(text)
   if (text.startsWith('/')) {
     const fromPath = nameOfPath(simplifyPath(text))
     if (fromPath !== undefined) return ok(fromPath)
   }
-  const escaped = escapeForbidden(text, globs === 'allowed' ? /[A-Za-z0-9:_.\\@[\]!*?-]/ : /[A-Za-z0-9:_.\\@-]/)
+  const escaped = escapeBytes(text, globs === 'allowed' ? forbiddenInGlobs : forbiddenInNames)
   if (globs === 'allowed' && isGlob(escaped)) return ok(escaped)
   const name = isUnitName(escaped) ? escaped : `${escaped}.service`
   if (globs === 'allowed') return ok(name)
@@ -175,7 +175,11 @@ export function mangleUnitName(text: string, { globs = 'refused' }: MangleOption
   return error === undefined ? ok(name) : err(error)
 }
 
+const forbiddenInNames = /[^A-Za-z0-9:_.\\@-]/g
+const forbiddenInGlobs = /[^A-Za-z0-9:_.\\@[\]!*?-]/g
+
 const isGlob = (text: string): boolean => /[*?[]/.test(text)
+const isValidGlob = (text: string): boolean => isGlob(text) && text.search(forbiddenInGlobs) === -1
 
 /**
  * The messages that systemctl prints when it mangles a name.
@@ -184,9 +188,9 @@ const isGlob = (text: string): boolean => /[*?[]/.test(text)
  */
 export function mangleRemarks(text: string, operation: string): readonly string[] {
   if (text === '' || isUnitName(text)) return []
-  const isPattern = isGlob(text) && !/[^A-Za-z0-9:_.\\@[\]!*?-]/u.test(text)
+  const isPattern = isValidGlob(text)
   const pattern = `Glob pattern passed ${operation}, but globs are not supported for this.`
-  const escaped = escapeForbidden(text, /[A-Za-z0-9:_.\\@-]/)
+  const escaped = escapeBytes(text, forbiddenInNames)
   const hint = isPattern ? '' : ' (maybe you should use systemd-escape?)'
   const change = `Invalid unit name "${text}" escaped as "${escaped}"${hint}.`
   return [...(isPattern ? [pattern] : []), ...(escaped === text ? [] : [change])]
@@ -200,20 +204,15 @@ function nameOfPath(path: string): string | undefined {
   return name.length > unitNameBytesMax ? hashedName(name) : name
 }
 
-function escapeForbidden(text: string, allowed: RegExp): string {
-  return Array.from(byteStringOfText(text), (byte) => {
-    if (byte === '/') return '-'
-    return allowed.test(byte) ? byte : hexEscape(byte.charCodeAt(0))
-  }).join('')
-}
-
 /** Instantiates a template's name; undefined if `template` is not a template or the result is too long. */
 export function instantiate(template: string, instance: string): UnitName | undefined {
-  const parts = parseUnitName(template)
-  if (!parts.ok || parts.value.kind !== 'template') return undefined
-  const name = instanceName(parts.value, instance)
-  return name.ok ? name.value : undefined
+  const parts = unitNameParts(template)
+  return parts?.kind === 'template' ? valueOr(instanceName(parts, instance), undefined) : undefined
 }
+
+/** Instantiates `template` with the instance of `name`. Returns it unchanged if it is no template or `name` no instance. */
+export const withInstanceOf = (template: string, name: string): string =>
+  instantiate(template, unitNameParts(name)?.instance ?? '') ?? template
 
 /** The template of an instance's or a template's name. */
 export function templateOf(name: string): UnitName | undefined {

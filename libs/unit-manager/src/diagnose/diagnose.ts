@@ -4,14 +4,13 @@
  */
 
 import { describeError, isClusterError } from '@cluster/prelude'
-import { escapePath, evaluateUnit, parseBoolean, type UnitMessage } from '@cluster/unit-file'
+import { escapePath, evaluateUnit, parseBoolean, signalNames, type UnitMessage } from '@cluster/unit-file'
 import { nameTaken } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { activityOf } from '../states.ts'
 import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
-import { signals } from './signals.ts'
 import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
 import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
 
@@ -38,10 +37,11 @@ function fencingReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined 
  */
 export function diagnoseError(unitName: string, text: string, error: unknown): UnitReason {
   const lines = readUnitLines(unitName, text)
-  const message = errorChainText(error)
-  const hint = isClusterError(error) ? error.hint : undefined
-  const code = isClusterError(error) ? error.code : undefined
-  const known = codeKinds.get(code ?? '')
+  const { code = '', hint } = isClusterError(error) ? error : {}
+  const message = describeError(error)
+    .filter((line) => line !== hint)
+    .join(': ')
+  const known = codeKinds.get(code)
   if (known !== undefined) return reason(known, message, undefined, hint)
   return refusalReason({ name: unitName, text, lines }, message) ?? reason('refused', message, undefined, hint)
 }
@@ -66,14 +66,6 @@ const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
   ['systemd/timeout', 'no-answer'],
 ])
 
-/** The messages of an error and its causes, without the hint. */
-function errorChainText(error: unknown): string {
-  const hint = isClusterError(error) ? error.hint : undefined
-  return describeError(error)
-    .filter((line) => line !== hint)
-    .join(': ')
-}
-
 /** Recognizes the messages with which systemd or the process supervisor rejects a job. */
 function refusalReason(unit: Unit, message: string): UnitReason | undefined {
   const { name, lines } = unit
@@ -89,14 +81,11 @@ function refusalReason(unit: Unit, message: string): UnitReason | undefined {
     return reason('dependency', `${bad}, which ${name} requires, cannot be loaded`, lines.mentioning(bad), hint)
   }
   if (/requested by dependency only/.test(message)) {
-    const isStop = /\bstop of\b/.test(message)
-    const key = isStop ? 'RefuseManualStop' : 'RefuseManualStart'
-    return reason(
-      isStop ? 'stop-refused' : 'start-refused',
-      `the unit forbids to ${isStop ? 'stop' : 'start'} it by itself`,
-      lines.find(key),
-      `take out ${key}=, or ${isStop ? 'stop' : 'start'} the unit that it belongs to`,
-    )
+    const [verb, key] = /\bstop of\b/.test(message)
+      ? (['stop', 'RefuseManualStop'] as const)
+      : (['start', 'RefuseManualStart'] as const)
+    const hint = `take out ${key}=, or ${verb} the unit that it belongs to`
+    return reason(`${verb}-refused`, `the unit forbids to ${verb} it by itself`, lines.find(key), hint)
   }
   const cycle = /order(?:ing)? is cyclic(?:: (.*?)\.)?/.exec(message)
   if (cycle !== null) {
@@ -147,17 +136,9 @@ function fileReason(subject: Subject): UnitReason | undefined {
     return reason('name-taken', message, undefined, hint)
   }
   if (hash === undefined) return reason('directory', problem === '' ? 'its file cannot be read' : problem)
-  switch (loadState) {
-    case 'loaded':
-    case 'merged':
-      return undefined
-    case 'masked':
-      return maskedReason(subject, name)
-    case 'not-found':
-      return notFound
-    default:
-      return badSetting(subject, problem)
-  }
+  if (loadState === 'loaded' || loadState === 'merged') return undefined
+  if (loadState === 'masked') return maskedReason(subject, name)
+  return loadState === 'not-found' ? notFound : badSetting(subject, problem)
 }
 
 const maskedReason = ({ name, lines }: Unit, masked: string): UnitReason =>
@@ -176,28 +157,27 @@ function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
   const message = loadState === 'loaded' ? undefined : messages.findLast(({ priority }) => priority === 'error')
   if (message === undefined) return reason('bad-setting', `systemd refuses the unit file: ${problem}`)
   const [remedy, ...keys] = remedies[message.kind] ?? []
-  const named = keys.map((key) => lines.find(key)).find((found) => found !== undefined)
+  const named = lines.firstSet(keys)
   // A setting that is reported as missing may be on a line that systemd ignored as invalid.
-  const ignoredLine = message.line === undefined && named === undefined ? messages.findLast(hasLine) : undefined
-  const line = message.line === undefined && ignoredLine === undefined ? named : lineOf(ignoredLine ?? message, lines)
+  const isUnplaced = message.line === undefined && named === undefined
+  const ignoredLine = isUnplaced ? messages.findLast(({ line }) => line !== undefined) : undefined
+  const number = (ignoredLine ?? message).line
+  const line = number === undefined ? named : lines.at(number)
   const words = [message, ...(ignoredLine ? [ignoredLine] : [])].map(plainMessageText).join('; ')
   const what = line === undefined ? 'the file' : 'that line'
-  const hint = remedy?.(name, lines) ?? `mend ${what}, then load it again`
+  const hint = (typeof remedy === 'function' ? remedy(name, lines) : remedy) ?? `mend ${what}, then load it again`
   return reason('bad-setting', `systemd refuses the unit file: ${words}`, line, hint)
 }
 
-const hasLine = ({ line }: UnitMessage): boolean => line !== undefined
-const lineOf = ({ line }: UnitMessage, lines: UnitLines): UnitLine | undefined =>
-  line === undefined ? undefined : lines.at(line)
 const plainMessageText = ({ text }: UnitMessage): string =>
   text
     .replace(/\.? Refusing\.$/, '')
     .replace(/, (?:refusing|ignoring)\b/, '')
     .replace(/\.$/, '')
 
-type Remedy = (name: string, lines: UnitLines) => string
+type Remedy = string | ((name: string, lines: UnitLines) => string)
 
-const startCommand: Remedy = () => 'give [Service] an ExecStart= with the path of the program'
+const startCommand = 'give [Service] an ExecStart= with the path of the program'
 
 /** For each kind of load error: a hint, followed by the keys to point at when the error has no line number. */
 const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, ...string[]]>>> = {
@@ -205,18 +185,18 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
   'no-start-command': [startCommand, 'ExecStart', 'Type'],
   'no-effect': [startCommand, 'ExecStart', 'SuccessAction', 'RemainAfterExit'],
   'several-start-commands': [
-    () => 'write an empty ExecStart= before the one that counts, or use Type=oneshot',
+    'write an empty ExecStart= before the one that counts, or use Type=oneshot',
     'ExecStart',
     'Type',
   ],
-  'oneshot-restarts': [() => 'use Restart=on-failure, or another Type=', 'Restart', 'Type'],
-  'oneshot-exit-type': [() => 'take out ExitType=, or use another Type=', 'ExitType', 'Type'],
-  'no-bus-name': [() => 'say in BusName= which name it takes on the bus, or use Type=exec', 'Type'],
-  'pam-kill-mode': [() => 'use KillMode=control-group, or do without PAMName=', 'KillMode'],
-  'no-address': [() => 'say in ListenStream= where it is to listen', 'ListenStream', 'ListenDatagram', 'ListenFIFO'],
-  'accepts-datagrams': [() => 'take out Accept=: only streams are accepted one by one', 'Accept'],
-  'accepts-nobody': [() => 'raise MaxConnections=', 'MaxConnections'],
-  'accepts-for-service': [() => 'take out Service=, or Accept=: one of both can name the service', 'Service'],
+  'oneshot-restarts': ['use Restart=on-failure, or another Type=', 'Restart', 'Type'],
+  'oneshot-exit-type': ['take out ExitType=, or use another Type=', 'ExitType', 'Type'],
+  'no-bus-name': ['say in BusName= which name it takes on the bus, or use Type=exec', 'Type'],
+  'pam-kill-mode': ['use KillMode=control-group, or do without PAMName=', 'KillMode'],
+  'no-address': ['say in ListenStream= where it is to listen', 'ListenStream', 'ListenDatagram', 'ListenFIFO'],
+  'accepts-datagrams': ['take out Accept=: only streams are accepted one by one', 'Accept'],
+  'accepts-nobody': ['raise MaxConnections=', 'MaxConnections'],
+  'accepts-for-service': ['take out Service=, or Accept=: one of both can name the service', 'Service'],
   'no-trigger': [
     (name) =>
       unitTypeOf(name) === 'timer'
@@ -231,11 +211,11 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
     'Where',
     'What',
   ],
-  'no-source': [() => 'say in What= what is to be mounted', 'What'],
-  'automounts-root': [() => 'name another directory in Where=', 'Where'],
-  'bad-program': [() => 'write the whole path of the program, beginning with /'],
-  'bad-syntax': [() => 'close the quotes'],
-  'bad-specifier': [() => 'write %% for a percent sign'],
+  'no-source': ['say in What= what is to be mounted', 'What'],
+  'automounts-root': ['name another directory in Where=', 'Where'],
+  'bad-program': ['write the whole path of the program, beginning with /'],
+  'bad-syntax': ['close the quotes'],
+  'bad-specifier': ['write %% for a percent sign'],
 }
 
 // Problems shown by the unit's state
@@ -349,21 +329,16 @@ function runReason(subject: Subject): UnitReason | undefined {
     case 'timeout':
       return timeoutReason(subject)
     case 'protocol':
-      return neverReady(subject, 'ended before')
+      return neverReady(subject, 'never-ready')
     case 'watchdog': {
       const hint = 'it must call sd_notify(WATCHDOG=1) in time; look for what holds it up'
       return reason('watchdog', `${program} did not say for too long that it is alive`, lines.find('WatchdogSec'), hint)
     }
     case 'oom-kill': {
       const limit = lines.find('MemoryMax', 'MemoryLimit')
-      return limit === undefined
-        ? reason(
-            'out-of-memory',
-            'the machine ran out of memory',
-            line,
-            'give it a machine with more, or set MemoryMax=',
-          )
-        : reason('out-of-memory', 'it used more memory than it may', limit, `raise ${limit.key}=`)
+      if (limit) return reason('out-of-memory', 'it used more memory than it may', limit, `raise ${limit.key}=`)
+      const hint = 'give it a machine with more, or set MemoryMax='
+      return reason('out-of-memory', 'the machine ran out of memory', line, hint)
     }
     case 'resources':
       return resourcesReason(subject)
@@ -390,23 +365,13 @@ function hitStartLimit({ lines, runtime }: Subject): boolean {
   const { activeState, result = '', wasStopped, job } = runtime
   if (activeState !== 'failed' || wasStopped === true || job?.kind === 'stop') return false
   if (lines.find('RestartPreventExitStatus') !== undefined) return false
-  const results = restartsAfter.get(lines.find('Restart')?.value ?? 'no')
-  return results?.includes(result) === true
+  // `Restart=on-abnormal` and `on-abort` cover signals and core dumps, but not exit codes.
+  const restarting = result === 'exit-code' ? /^(?:always|on-failure)$/ : /^(?:always|on-(?:failure|abnormal|abort))$/
+  return restarting.test(lines.find('Restart')?.value ?? 'no')
 }
 
-/** For each value of `Restart=`, the results after which systemd restarts the service. */
-const restartsAfter: ReadonlyMap<string, readonly string[]> = new Map([
-  ['always', ['exit-code', 'signal', 'core-dump']],
-  ['on-failure', ['exit-code', 'signal', 'core-dump']],
-  ['on-abnormal', ['signal', 'core-dump']],
-  ['on-abort', ['signal', 'core-dump']],
-])
-
 /** The command that produced `exit`: its path, its name for messages, and its line in the unit file. */
-function commandOf(
-  { name, lines }: Subject,
-  exit: UnitExit | undefined,
-): { readonly path: string | undefined; readonly program: string; readonly line: UnitLine | undefined } {
+function commandOf({ name, lines }: Subject, exit?: UnitExit) {
   const { key, index } = exit?.command ?? { key: 'ExecStart', index: 0 }
   const command = lines.command(key, index)
   const path = command?.path
@@ -417,14 +382,14 @@ function commandOf(
 function exitReason(subject: Subject, exit: UnitExit): UnitReason {
   const { lines, runtime } = subject
   const { path = '', program, line } = commandOf(subject, exit)
-  if (exit.kind === 'killed') return killReason(lines, exit, program, line)
+  if (exit.kind === 'killed') return killReason(subject, exit)
   const { status } = exit
   if (status === 203) {
     const hint = 'install it there or correct the path; a script needs "chmod +x" and a first line such as #!/bin/sh'
     return reason('missing-program', `${program} is not on this machine, or cannot be executed`, line, hint)
   }
-  const failure = setupFailures.get(status)
-  const blamed = failure?.keys.map((key) => lines.find(key)).find((found) => found !== undefined)
+  const failure = setupFailures[status]
+  const blamed = lines.firstSet(failure?.keys ?? [])
   if (failure !== undefined && blamed !== undefined) {
     return reason(failure.kind, failure.text(blamed.key, blamed.value), blamed, failure.hint)
   }
@@ -444,54 +409,50 @@ function meaningOf(path: string, status: number): string | undefined {
     if (status === 126 || status === 127) return 'the command of the container is missing, or cannot be executed'
     if (status === 137) return 'the container was killed, often for want of memory'
   }
-  if (status === 126) return 'a command in it cannot be executed'
-  if (status === 127) return 'a command in it is not on this machine'
-  // sysexits.h
-  return new Map([
-    [64, 'it was called in a wrong way'],
-    [69, 'a service that it needs is away'],
-    [77, 'it lacks rights'],
-    [78, 'its configuration is wrong'],
-  ]).get(status)
+  return conventionalStatuses[status]
 }
 
-const signalName = (signal: number): string =>
-  Object.entries(signals).find(([, number]) => number === signal)?.[0] ?? `signal ${signal}`
+const conventionalStatuses: Readonly<Record<number, string>> = {
+  64: 'it was called in a wrong way',
+  69: 'a service that it needs is away',
+  77: 'it lacks rights',
+  78: 'its configuration is wrong',
+  126: 'a command in it cannot be executed',
+  127: 'a command in it is not on this machine',
+}
 
-function killReason(
-  lines: UnitLines,
-  { signal, dumpedCore }: Extract<UnitExit, { kind: 'killed' }>,
-  program: string,
-  line: UnitLine | undefined,
-): UnitReason {
-  const { SIGKILL, SIGSYS, SIGXCPU, SIGXFSZ, SIGILL, SIGSEGV, SIGBUS, SIGFPE, SIGABRT, SIGTRAP } = signals
-  const text = `${program} was killed by ${signalName(signal)}`
-  const limit = new Map([
-    [SIGSYS, 'SystemCallFilter'],
-    [SIGXCPU, 'LimitCPU'],
-    [SIGXFSZ, 'LimitFSIZE'],
-  ]).get(signal)
-  const limitLine = limit === undefined ? undefined : lines.find(limit)
-  if (limitLine !== undefined) {
-    return reason('killed', `${text}: it did what ${limit}= does not allow`, limitLine, `allow more in ${limit}=`)
+/** The options whose limit the kernel enforces with a signal. */
+const limitsBySignal: Readonly<Record<string, string>> = {
+  SIGSYS: 'SystemCallFilter',
+  SIGXCPU: 'LimitCPU',
+  SIGXFSZ: 'LimitFSIZE',
+}
+
+function killReason(subject: Subject, exit: Extract<UnitExit, { kind: 'killed' }>): UnitReason {
+  const { program, line } = commandOf(subject, exit)
+  const name = signalNames[exit.signal - 1]
+  const signal = name === undefined ? `signal ${exit.signal}` : `SIG${name}`
+  const text = `${program} was killed by ${signal}`
+  const limit = subject.lines.find(limitsBySignal[signal] ?? '')
+  if (limit !== undefined) {
+    return reason('killed', `${text}: it did what ${limit.key}= does not allow`, limit, `allow more in ${limit.key}=`)
   }
-  if (signal === SIGKILL) {
+  if (signal === 'SIGKILL') {
     return reason('killed', text, line, 'if nobody did that by hand, the machine may have run out of memory: see dmesg')
   }
-  const isCrash = [SIGILL, SIGSEGV, SIGBUS, SIGFPE, SIGABRT, SIGTRAP].some((fault) => fault === signal)
-  if (!isCrash && dumpedCore !== true) return reason('killed', text, line)
+  if (!/^SIG(?:ILL|SEGV|BUS|FPE|ABRT|TRAP)$/.test(signal) && !exit.dumpedCore) return reason('killed', text, line)
   const hint =
-    signal === SIGILL
+    signal === 'SIGILL'
       ? 'it may be built for another processor than that of the machine'
       : 'the fault is in the program; "coredumpctl info" on the machine may tell more'
-  return reason('killed', `${program} crashed (${signalName(signal)})`, line, hint)
+  return reason('killed', `${program} crashed (${signal})`, line, hint)
 }
 
 /** Explains a failure without an exit status: systemd ran its own command (mount), or the exit was not observed. */
 function withoutExit(subject: Subject): UnitReason {
   const { name, lines } = subject
   if (unitTypeOf(name) !== 'mount') {
-    const { program, line } = commandOf(subject, undefined)
+    const { program, line } = commandOf(subject)
     return reason('exited', `${program} ended with a failure`, line, journalHint(name))
   }
   const [what, where] = [lines.find('What'), lines.find('Where')]
@@ -506,7 +467,7 @@ const typeOfService = (lines: UnitLines): string =>
 function timeoutReason(subject: Subject): UnitReason {
   const { name, lines, runtime } = subject
   const { job, wasStopped } = runtime
-  const { program, line } = commandOf(subject, undefined)
+  const { program, line } = commandOf(subject)
   const runtimeLimit = lines.find('RuntimeMaxSec')
   if (runtimeLimit !== undefined && job?.kind !== 'stop' && job?.result === 'done') {
     return reason('run-timeout', `${program} ran longer than it may`, runtimeLimit, 'raise RuntimeMaxSec=')
@@ -516,52 +477,33 @@ function timeoutReason(subject: Subject): UnitReason {
     const hint = 'give it more time with TimeoutStopSec=, or let ExecStop= end it'
     return reason('stop-timeout', `${program} did not end in time when it was stopped, and was killed`, limit, hint)
   }
-  if (unitTypeOf(name) === 'service') {
-    const type = typeOfService(lines)
-    if (type === 'notify' || type === 'notify-reload' || type === 'dbus' || type === 'forking') {
-      return { ...neverReady(subject, 'ran, but'), kind: 'start-timeout' }
-    }
+  if (unitTypeOf(name) === 'service' && /^(?:notify|notify-reload|dbus|forking)$/.test(typeOfService(lines))) {
+    return neverReady(subject, 'start-timeout')
   }
   const limit = lines.find('TimeoutStartSec', 'TimeoutSec') ?? line
   return reason('start-timeout', 'its start took too long', limit, 'give it more time with TimeoutStartSec=')
 }
 
-/** Explains a `Type=notify`, `dbus` or `forking` service that never signalled readiness. */
-function neverReady(subject: Subject, how: 'ended before' | 'ran, but'): UnitReason {
+/** Explains a `Type=notify`, `dbus` or `forking` service that exited or timed out before it signalled readiness. */
+function neverReady(subject: Subject, kind: 'never-ready' | 'start-timeout'): UnitReason {
   const { lines } = subject
-  const { program, line } = commandOf(subject, undefined)
-  const type = lines.find('Type')
-  const ended = how === 'ended before'
-  switch (typeOfService(lines)) {
-    case 'dbus': {
-      const busName = lines.find('BusName')
-      const name = busName?.value ?? 'its name'
-      const text = ended
-        ? `${program} ended before it took the name ${name}`
-        : `${program} did not take the name ${name}`
-      return reason('never-ready', `${text} on the bus`, busName, 'check BusName=, or use Type=exec')
-    }
-    case 'forking': {
-      const text = ended
-        ? 'left no process that systemd can follow'
-        : 'stayed in the foreground, which Type=forking does not expect'
-      return reason(
-        'never-ready',
-        `${program} ${text}`,
-        type,
-        'use Type=exec, and let the program stay in the foreground',
-      )
-    }
-    default: {
-      const text = ended ? 'ended before it said that it is ready' : 'did not say in time that it is ready'
-      return reason(
-        'never-ready',
-        `${program} ${text}`,
-        type ?? line,
-        'it must call sd_notify(READY=1); else use Type=exec',
-      )
-    }
+  const { program, line } = commandOf(subject)
+  const type = typeOfService(lines)
+  const hasExited = kind === 'never-ready'
+  if (type === 'dbus') {
+    const busName = lines.find('BusName')
+    const text = `${hasExited ? 'ended before it took' : 'did not take'} the name ${busName?.value ?? 'its name'}`
+    return reason(kind, `${program} ${text} on the bus`, busName, 'check BusName=, or use Type=exec')
   }
+  const blamed = lines.find('Type') ?? line
+  if (type === 'forking') {
+    const text = hasExited
+      ? 'left no process that systemd can follow'
+      : 'stayed in the foreground, which Type=forking does not expect'
+    return reason(kind, `${program} ${text}`, blamed, 'use Type=exec, and let the program stay in the foreground')
+  }
+  const text = hasExited ? 'ended before it said that it is ready' : 'did not say in time that it is ready'
+  return reason(kind, `${program} ${text}`, blamed, 'it must call sd_notify(READY=1); else use Type=exec')
 }
 
 /** Explains a socket that failed because its service could not be started on an incoming connection. */
@@ -589,13 +531,8 @@ function resourcesReason({ name, lines, runtime }: Subject): UnitReason {
     }
     case 'socket': {
       if (runtime.job?.kind !== 'stop' && runtime.job?.result === 'done') return socketActivationReason(name, lines)
-      const listen = lines.find(
-        'ListenStream',
-        'ListenDatagram',
-        'ListenSequentialPacket',
-        'ListenFIFO',
-        'ListenNetlink',
-      )
+      const kinds = ['Stream', 'Datagram', 'SequentialPacket', 'FIFO', 'Netlink']
+      const listen = lines.find(...kinds.map((kind) => `Listen${kind}`))
       const text = `systemd cannot listen on ${listen?.value ?? 'its address'}`
       return reason('resources', text, listen, 'another program may use that address: see "ss -lptn" on the machine')
     }

@@ -30,97 +30,76 @@ const output = 'its directory must be on the machine, and writable'
 const mayBeLess = 'take it out, or check that the machine allows it'
 
 /** Setup failures that can be traced to an option, by exit status. diagnose.ts handles 203 (EXEC). */
-export const setupFailures: ReadonlyMap<number, SetupFailure> = new Map([
-  [
-    200,
-    failure(
-      'WorkingDirectory',
-      'make the directory on the machine, or let systemd make one with StateDirectory=',
-      (_key, value) => `the working directory ${value.replace(/^-/, '')} is missing, or the user may not enter it`,
-      'missing-directory',
-    ),
-  ],
-  [201, failure('Nice', mayBeLess)],
-  [
-    205,
-    failure(
-      `LimitNOFILE LimitNPROC LimitMEMLOCK LimitCORE LimitSTACK LimitAS LimitCPU LimitDATA LimitFSIZE LimitRSS
-       LimitLOCKS LimitSIGPENDING LimitMSGQUEUE LimitNICE LimitRTPRIO LimitRTTIME`,
-      'use a lower limit: this machine does not allow more',
-    ),
-  ],
-  [206, failure('OOMScoreAdjust', mayBeLess)],
-  [208, failure('StandardInput TTYPath', 'the file or terminal must be on the machine')],
-  [209, failure('StandardOutput', output)],
-  [210, failure('RootDirectory RootImage', 'the directory or image must be on the machine')],
-  [211, failure('IOSchedulingClass IOSchedulingPriority', mayBeLess)],
-  [212, failure('TimerSlackNSec', mayBeLess)],
-  [213, failure('SecureBits', mayBeLess)],
-  [214, failure('CPUSchedulingPolicy CPUSchedulingPriority', mayBeLess)],
-  [215, failure('CPUAffinity', 'name processors that the machine has')],
-  [
-    216,
-    failure(
-      'Group SupplementaryGroups User',
-      'make the group on the machine (groupadd --system), or name one that is there',
-      (key, value) => (key === 'User' ? `the groups of user ${value} cannot be set` : `there is no group ${value}`),
-      'missing-user',
-    ),
-  ],
-  [
-    217,
-    failure(
-      'User DynamicUser PrivateUsers',
-      'make the user on the machine (useradd --system), or let systemd make one with DynamicUser=yes',
-      (key, value) => (key === 'User' ? `there is no user ${value}` : `systemd could not apply ${key}=${value}`),
-      'missing-user',
-    ),
-  ],
-  [218, failure('AmbientCapabilities CapabilityBoundingSet', mayBeLess)],
-  [222, failure('StandardError StandardOutput', output)],
-  [224, failure('PAMName', 'there must be a file of that name in /etc/pam.d on the machine')],
-  [225, failure('NetworkNamespacePath PrivateNetwork', 'the namespace must be there before the unit starts')],
-  [
-    226,
-    failure(
-      `ReadWritePaths ReadOnlyPaths InaccessiblePaths ExecPaths NoExecPaths BindPaths BindReadOnlyPaths
-       ReadWriteDirectories ReadOnlyDirectories InaccessibleDirectories MountImages ExtensionImages RootDirectory
-       RootImage TemporaryFileSystem ProtectSystem ProtectHome PrivateTmp PrivateDevices PrivateMounts PrivateIPC
-       ProtectHostname ProtectKernelTunables ProtectKernelModules ProtectKernelLogs ProtectControlGroups ProtectProc
-       ProcSubset DynamicUser StateDirectory`,
-      'every path that the unit names must be on the machine; a path with "-" before it may be missing',
-    ),
-  ],
-  [227, failure('NoNewPrivileges', mayBeLess)],
-  [
-    228,
-    failure(
-      `SystemCallFilter SystemCallArchitectures SystemCallLog RestrictNamespaces RestrictRealtime RestrictSUIDSGID
-       MemoryDenyWriteExecute LockPersonality`,
-      mayBeLess,
-    ),
-  ],
-  [229, failure('SELinuxContext', 'the policy of the machine must have that context')],
-  [230, failure('Personality', mayBeLess)],
-  [231, failure('AppArmorProfile', 'load the profile on the machine first')],
-  [232, failure('RestrictAddressFamilies', mayBeLess)],
-  [233, folder('RuntimeDirectory', '/run')],
-  [235, failure('SocketUser SocketGroup', 'make the user and the group on the machine')],
-  [236, failure('SmackProcessLabel', mayBeLess)],
-  [237, failure('KeyringMode', mayBeLess)],
-  [238, folder('StateDirectory', '/var/lib')],
-  [239, folder('CacheDirectory', '/var/cache')],
-  [240, folder('LogsDirectory', '/var/log')],
-  [241, folder('ConfigurationDirectory', '/etc')],
-  [242, failure('NUMAPolicy NUMAMask', mayBeLess)],
-  [
-    243,
-    failure(
-      'LoadCredential LoadCredentialEncrypted SetCredentialEncrypted SetCredential',
-      'put the file of the credential on the machine',
-      (_key, value) => `the credential ${value.split(':')[0]} cannot be read`,
-      'missing-file',
-    ),
-  ],
-  [245, failure('RestrictFileSystems', 'the kernel of the machine must support it')],
-])
+export const setupFailures: Readonly<Record<number, SetupFailure>> = {
+  200: failure(
+    'WorkingDirectory',
+    'make the directory on the machine, or let systemd make one with StateDirectory=',
+    (_key, value) => `the working directory ${value.replace(/^-/, '')} is missing, or the user may not enter it`,
+    'missing-directory',
+  ),
+  201: failure('Nice', mayBeLess),
+  205: failure(
+    `LimitNOFILE LimitNPROC LimitMEMLOCK LimitCORE LimitSTACK LimitAS LimitCPU LimitDATA LimitFSIZE LimitRSS
+     LimitLOCKS LimitSIGPENDING LimitMSGQUEUE LimitNICE LimitRTPRIO LimitRTTIME`,
+    'use a lower limit: this machine does not allow more',
+  ),
+  206: failure('OOMScoreAdjust', mayBeLess),
+  208: failure('StandardInput TTYPath', 'the file or terminal must be on the machine'),
+  209: failure('StandardOutput', output),
+  210: failure('RootDirectory RootImage', 'the directory or image must be on the machine'),
+  211: failure('IOSchedulingClass IOSchedulingPriority', mayBeLess),
+  212: failure('TimerSlackNSec', mayBeLess),
+  213: failure('SecureBits', mayBeLess),
+  214: failure('CPUSchedulingPolicy CPUSchedulingPriority', mayBeLess),
+  215: failure('CPUAffinity', 'name processors that the machine has'),
+  216: failure(
+    'Group SupplementaryGroups User',
+    'make the group on the machine (groupadd --system), or name one that is there',
+    (key, value) => (key === 'User' ? `the groups of user ${value} cannot be set` : `there is no group ${value}`),
+    'missing-user',
+  ),
+  217: failure(
+    'User DynamicUser PrivateUsers',
+    'make the user on the machine (useradd --system), or let systemd make one with DynamicUser=yes',
+    (key, value) => (key === 'User' ? `there is no user ${value}` : `systemd could not apply ${key}=${value}`),
+    'missing-user',
+  ),
+  218: failure('AmbientCapabilities CapabilityBoundingSet', mayBeLess),
+  222: failure('StandardError StandardOutput', output),
+  224: failure('PAMName', 'there must be a file of that name in /etc/pam.d on the machine'),
+  225: failure('NetworkNamespacePath PrivateNetwork', 'the namespace must be there before the unit starts'),
+  226: failure(
+    `ReadWritePaths ReadOnlyPaths InaccessiblePaths ExecPaths NoExecPaths BindPaths BindReadOnlyPaths
+     ReadWriteDirectories ReadOnlyDirectories InaccessibleDirectories MountImages ExtensionImages RootDirectory
+     RootImage TemporaryFileSystem ProtectSystem ProtectHome PrivateTmp PrivateDevices PrivateMounts PrivateIPC
+     ProtectHostname ProtectKernelTunables ProtectKernelModules ProtectKernelLogs ProtectControlGroups ProtectProc
+     ProcSubset DynamicUser StateDirectory`,
+    'every path that the unit names must be on the machine; a path with "-" before it may be missing',
+  ),
+  227: failure('NoNewPrivileges', mayBeLess),
+  228: failure(
+    `SystemCallFilter SystemCallArchitectures SystemCallLog RestrictNamespaces RestrictRealtime RestrictSUIDSGID
+     MemoryDenyWriteExecute LockPersonality`,
+    mayBeLess,
+  ),
+  229: failure('SELinuxContext', 'the policy of the machine must have that context'),
+  230: failure('Personality', mayBeLess),
+  231: failure('AppArmorProfile', 'load the profile on the machine first'),
+  232: failure('RestrictAddressFamilies', mayBeLess),
+  233: folder('RuntimeDirectory', '/run'),
+  235: failure('SocketUser SocketGroup', 'make the user and the group on the machine'),
+  236: failure('SmackProcessLabel', mayBeLess),
+  237: failure('KeyringMode', mayBeLess),
+  238: folder('StateDirectory', '/var/lib'),
+  239: folder('CacheDirectory', '/var/cache'),
+  240: folder('LogsDirectory', '/var/log'),
+  241: folder('ConfigurationDirectory', '/etc'),
+  242: failure('NUMAPolicy NUMAMask', mayBeLess),
+  243: failure(
+    'LoadCredential LoadCredentialEncrypted SetCredentialEncrypted SetCredential',
+    'put the file of the credential on the machine',
+    (_key, value) => `the credential ${value.split(':')[0]} cannot be read`,
+    'missing-file',
+  ),
+  245: failure('RestrictFileSystems', 'the kernel of the machine must support it'),
+}

@@ -1,25 +1,17 @@
 /** Finds lines of a unit file, so that error messages can quote them. */
+
+import { ok } from '@cluster/prelude'
 import {
   anyMachine,
   expandSpecifiers,
   parseExecLine,
-  parseUnitName,
   readSections,
   type SystemdAssignment,
+  unitNameParts,
 } from '@cluster/unit-file'
 
-/** The assignments of a unit file, with their line numbers. */
-export type UnitLines = {
-  /** The last effective assignment to any of the keys, in any section; undefined if there is none. */
-  readonly find: (...keys: readonly string[]) => UnitLine | undefined
-  /** All assignments to the keys in file order, except those that a later empty assignment resets. */
-  readonly all: (...keys: readonly string[]) => readonly UnitLine[]
-  /** The command at `index` of a key such as `ExecStart=`, counted in execution order. */
-  readonly command: (key: string, index: number) => { readonly line: UnitLine; readonly path: string } | undefined
-  /** A line whose value contains `word`. A requirement such as `Requires=db.service` is preferred over an ordering. */
-  readonly mentioning: (word: string) => UnitLine | undefined
-  readonly at: (line: number) => UnitLine | undefined
-}
+/** Lookups in the assignments of a unit file. */
+export type UnitLines = ReturnType<typeof readUnitLines>
 
 export type UnitLine = {
   readonly key: string
@@ -31,9 +23,9 @@ export type UnitLine = {
 
 const lineLengthMax = 160
 
-export function readUnitLines(unitName: string, text: string): UnitLines {
-  const name = parseUnitName(unitName)
-  const events = name.ok ? readSections({ text }, name.value.type).events : []
+export function readUnitLines(unitName: string, text: string) {
+  const name = unitNameParts(unitName)
+  const events = name === undefined ? [] : readSections({ text }, name.type).events
   const assignments = events.flatMap((event) => (event.kind === 'assignment' ? [event.assignment] : []))
   const lineOf = (assignment: SystemdAssignment): UnitLine => ({
     key: assignment.key,
@@ -49,28 +41,28 @@ export function readUnitLines(unitName: string, text: string): UnitLines {
         value !== '' && !found.slice(index).some((later) => later.key === key && later.value === ''),
     )
   }
+  /** All assignments to the keys in file order, except those that a later empty assignment resets. */
+  const all = (...keys: readonly string[]): readonly UnitLine[] => inForce(keys).map(lineOf)
   return {
-    find: (...keys) => inForce(keys).map(lineOf).at(-1),
-    all: (...keys) => inForce(keys).map(lineOf),
-    command: (key, index) => {
+    all,
+    /** The last effective assignment to any of the keys, in any section. */
+    find: (...keys: readonly string[]) => all(...keys).at(-1),
+    /** The last effective assignment to the first of the keys that is set. */
+    firstSet: (keys: readonly string[]) => keys.flatMap((key) => all(key).slice(-1)).at(0),
+    /** The command at `index` of a key such as `ExecStart=`, counted in execution order. */
+    command: (key: string, index: number) => {
+      const expand = (word: string) => ok(expandName(unitName, word))
       const commands = inForce([key]).flatMap((assignment) =>
-        parseExecLine(assignment.value, (word) => ({ ok: true, value: expandName(unitName, word) })).commands.map(
-          ({ path }) => ({ assignment, path }),
-        ),
+        parseExecLine(assignment.value, expand).commands.map(({ path }) => ({ line: lineOf(assignment), path })),
       )
-      const found = commands[index]
-      return found && { line: lineOf(found.assignment), path: found.path }
+      return commands[index]
     },
-    mentioning: (word) => {
-      const all = assignments.filter(({ value }) =>
-        expandName(unitName, value)
-          .split(/[\s,]+/)
-          .includes(word),
-      )
-      const found = all.find(({ key }) => /^(Requires|Requisite|BindsTo)$/.test(key)) ?? all[0]
-      return found && lineOf(found)
+    /** A line whose value contains `word`. A requirement such as `Requires=db.service` is preferred over an ordering. */
+    mentioning: (word: string) => {
+      const found = assignments.map(lineOf).filter(({ value }) => value.split(/[\s,]+/).includes(word))
+      return found.find(({ key }) => /^(Requires|Requisite|BindsTo)$/.test(key)) ?? found[0]
     },
-    at: (line) => {
+    at: (line: number): UnitLine | undefined => {
       const found = assignments.find((assignment) => assignment.line === line || assignment.keyAt.line === line)
       if (found !== undefined) return lineOf(found)
       // systemd's parser skipped this line, so quote it from the raw text.

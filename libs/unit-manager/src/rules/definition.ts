@@ -2,23 +2,23 @@
  * Converts the settings of a unit, as parsed and validated by `@cluster/unit-file`, into the typed values that the
  * process supervisor and the fake systemd use.
  */
+
 import {
   type ExecCommand,
-  expandInstallSpecifiers,
+  exitStatuses,
+  installSectionNames,
+  logLevels,
   parseBoolean,
   parseMode,
   parseSignal,
   parseTimeSpan,
   parseUnsigned,
-  plainWords,
-  readOptions,
   type SpecifierContext,
-  splitWords,
   type UnitCondition,
   type UnitEnvironmentFile,
   type UnitEvaluation,
 } from '@cluster/unit-file'
-import { exitStatusOfName } from './exit-status.ts'
+import { unitTypeOf } from '../manageable-name.ts'
 import { type ExecKey, type ExitSet, restartPolicies, type ServiceRules } from './service-rules.ts'
 import type { UnitRelations } from './transaction.ts'
 
@@ -87,7 +87,7 @@ export function readDefinition(evaluation: UnitEvaluation, text: string, specifi
   const names = (key: string): readonly string[] => dependencies.get(key) ?? []
   const wants = names('Wants')
   const requires = [...names('Requires'), ...names('BindsTo')]
-  const type = unitName.slice(unitName.lastIndexOf('.') + 1)
+  const type = unitTypeOf(unitName)
   const timer = type === 'timer' ? readTimer(evaluation) : undefined
   // A target is implicitly ordered after its dependencies, and a timer before the unit that it activates.
   const after = type === 'target' ? [...names('After'), ...wants, ...requires] : names('After')
@@ -106,57 +106,30 @@ export function readDefinition(evaluation: UnitEvaluation, text: string, specifi
     onSuccess: names('OnSuccess'),
     conditions,
     asserts,
-    wantedBy: installNames(unitName, text, 'WantedBy', specifiers),
-    requiredBy: installNames(unitName, text, 'RequiredBy', specifiers),
+    wantedBy: installSectionNames(unitName, text, 'WantedBy', specifiers),
+    requiredBy: installSectionNames(unitName, text, 'RequiredBy', specifiers),
   }
   if (timer !== undefined) return { ...base, kind: 'timer', timer }
   if (type === 'service') return { ...base, kind: 'service', service: readService(evaluation) }
   return { ...base, kind: 'plain' }
 }
 
-function installNames(unitName: string, text: string, key: string, specifiers: SpecifierContext): readonly string[] {
-  const options = readOptions(text)
-  if (!options.ok) return []
-  return options.value
-    .filter(({ section, name }) => section === 'Install' && name === key)
-    .flatMap(({ value }) => {
-      const split = splitWords(value, plainWords)
-      return split.ok ? split.value : []
-    })
-    .flatMap((word) => {
-      const expanded = expandInstallSpecifiers(unitName, word, specifiers)
-      return expanded.ok ? [expanded.value] : []
-    })
-}
-
-type Settings = {
-  readonly text: (key: string) => string | undefined
-  readonly list: (key: string) => readonly string[]
-  readonly flag: (key: string, otherwise: boolean) => boolean
-  readonly milliseconds: (key: string) => number | undefined
-}
-
-function settingsOf({ settings }: UnitEvaluation, section: string): Settings {
+function settingsOf({ settings }: UnitEvaluation, section: string) {
   const list = (key: string): readonly string[] => settings.get(`${section}.${key}`) ?? []
   const text = (key: string): string | undefined => list(key).at(-1)
-  return {
-    list,
-    text,
-    flag: (key, otherwise) => parseBoolean(text(key) ?? '') ?? otherwise,
-    milliseconds: (key) => millisecondsOf(text(key)),
-  }
+  const flag = (key: string, otherwise: boolean): boolean => parseBoolean(text(key) ?? '') ?? otherwise
+  const milliseconds = (key: string): number | undefined => millisecondsOf(text(key) ?? '')
+  /** For timeouts, 0 disables the limit. */
+  const timeoutMs = (key: string): number | undefined => (milliseconds(key) === 0 ? Infinity : milliseconds(key))
+  return { list, text, flag, milliseconds, timeoutMs }
 }
 
 /** Parses a systemd time span into milliseconds; undefined if it is absent or invalid. */
-function millisecondsOf(text: string | undefined): number | undefined {
-  const span = text === undefined ? undefined : parseTimeSpan(text)
+function millisecondsOf(text: string): number | undefined {
+  const span = parseTimeSpan(text)
   if (span === undefined) return undefined
-  return span === 'infinity' ? Number.POSITIVE_INFINITY : Number(span) / 1000
+  return span === 'infinity' ? Infinity : Number(span) / 1000
 }
-
-/** For timeouts, where 0 disables the limit. */
-const infiniteWhenZero = (milliseconds: number | undefined): number | undefined =>
-  milliseconds === 0 ? Number.POSITIVE_INFINITY : milliseconds
 
 const defaultTimeoutMs = 90_000
 const signals = { kill: 9, term: 15 } as const
@@ -164,11 +137,11 @@ const signals = { kill: 9, term: 15 } as const
 function readService(evaluation: UnitEvaluation): ServiceDefinition {
   const service = settingsOf(evaluation, 'Service')
   const unit = settingsOf(evaluation, 'Unit')
-  const commandsOf = (key: ExecKey): readonly ExecCommand[] => evaluation.commands.get(key) ?? []
-  const commands = recordOf(commandsOf)
+  const commands = recordOf((key) => evaluation.commands.get(key) ?? [])
   const written = service.text('Type')
   const isOneshot = written === 'oneshot' || (written === undefined && commands.ExecStart.length === 0)
-  const timeoutMs = infiniteWhenZero(service.milliseconds('TimeoutSec'))
+  const timeoutMs = service.timeoutMs('TimeoutSec')
+  const level = service.text('SyslogLevel') ?? 'info'
   const restart = service.text('Restart')
   const killMode = service.text('KillMode')
   const burst = parseUnsigned(unit.text('StartLimitBurst') ?? service.text('StartLimitBurst') ?? '5')
@@ -180,14 +153,9 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
       remainAfterExit: service.flag('RemainAfterExit', false),
       restart: restartPolicies.find((policy) => policy === restart) ?? 'no',
       restartMs: service.milliseconds('RestartSec') ?? 100,
-      startTimeoutMs:
-        infiniteWhenZero(service.milliseconds('TimeoutStartSec')) ??
-        timeoutMs ??
-        (isOneshot ? Number.POSITIVE_INFINITY : defaultTimeoutMs),
-      stopTimeoutMs: infiniteWhenZero(service.milliseconds('TimeoutStopSec')) ?? timeoutMs ?? defaultTimeoutMs,
-      runtimeMaxMs: isOneshot
-        ? Number.POSITIVE_INFINITY
-        : (infiniteWhenZero(service.milliseconds('RuntimeMaxSec')) ?? Number.POSITIVE_INFINITY),
+      startTimeoutMs: service.timeoutMs('TimeoutStartSec') ?? timeoutMs ?? (isOneshot ? Infinity : defaultTimeoutMs),
+      stopTimeoutMs: service.timeoutMs('TimeoutStopSec') ?? timeoutMs ?? defaultTimeoutMs,
+      runtimeMaxMs: isOneshot ? Infinity : (service.timeoutMs('RuntimeMaxSec') ?? Infinity),
       killMode: killMode === 'mixed' || killMode === 'process' || killMode === 'none' ? killMode : 'control-group',
       killSignal: parseSignal(service.text('KillSignal') ?? '') ?? signals.term,
       finalKillSignal: parseSignal(service.text('FinalKillSignal') ?? '') ?? signals.kill,
@@ -211,17 +179,14 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
     passEnvironment: service.list('PassEnvironment'),
     unsetEnvironment: service.list('UnsetEnvironment'),
     searchPath: service.list('ExecSearchPath').flatMap((paths) => paths.split(':')),
-    workingDirectory: {
-      path: workingDirectory.replace(/^-/, ''),
-      isOptional: workingDirectory.startsWith('-'),
-    },
+    workingDirectory: { path: workingDirectory.replace(/^-/, ''), isOptional: workingDirectory.startsWith('-') },
     umask: parseMode(service.text('UMask') ?? '') ?? 0o022,
     user: service.text('User'),
     group: service.text('Group'),
     standardOutput: output,
     standardError: outputTarget(service.text('StandardError'), output, output),
     identifier: service.text('SyslogIdentifier'),
-    level: levelOf(service.text('SyslogLevel')),
+    level: logLevels.includes(level) ? logLevels.indexOf(level) : Number(level),
     hasLevelPrefix: service.flag('SyslogLevelPrefix', true),
   }
 }
@@ -246,26 +211,12 @@ function outputTarget(written: string | undefined, otherwise: OutputTarget, inhe
   return { kind: 'file', path, mode: kind === 'file' ? 'keep' : kind === 'append' ? 'append' : 'truncate' }
 }
 
-const levels = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
-
-function levelOf(written: string | undefined): number {
-  if (written === undefined) return 6
-  const named = levels.indexOf(written)
-  return named === -1 ? Number(written) : named
-}
-
 function exitSet(words: readonly string[]): ExitSet {
-  const statuses = new Set<number>()
-  const found = new Set<number>()
-  for (const word of words) {
-    const status = /^\d+$/.test(word) ? Number(word) : exitStatusOfName(word)
-    if (status !== undefined) statuses.add(status)
-    else {
-      const signal = parseSignal(word)
-      if (signal !== undefined) found.add(signal)
-    }
+  const statusOf = (word: string) => (/^\d+$/.test(word) ? Number(word) : exitStatuses.get(word))
+  return {
+    statuses: new Set(words.flatMap((word) => statusOf(word) ?? [])),
+    signals: new Set(words.filter((word) => statusOf(word) === undefined).flatMap((word) => parseSignal(word) ?? [])),
   }
-  return { statuses, signals: found }
 }
 
 const timerBases: readonly (readonly [key: string, base: TimerBase])[] = [

@@ -123,11 +123,11 @@ const hasItsRequirements = (graph: UnitGraph, unit: string, starts: ReadonlySet<
     (other) => starts.has(other) || (!graph.has(other) && isProvidedByHost(other)),
   )
 
-function conflictsOf(
-  graph: UnitGraph,
-  starts: ReadonlySet<string>,
-): readonly { readonly one: string; readonly other: string }[] {
-  const pairs: { readonly one: string; readonly other: string }[] = []
+/** A unit that is to start, and a unit that it conflicts with. */
+type Conflict = { readonly one: string; readonly other: string }
+
+function conflictsOf(graph: UnitGraph, starts: ReadonlySet<string>): readonly Conflict[] {
+  const pairs: Conflict[] = []
   for (const [unit, { conflicts }] of graph) {
     for (const other of conflicts) {
       if (!graph.has(other) || other === unit) continue
@@ -155,24 +155,19 @@ function breakCycles(
 function findCycle(graph: UnitGraph, units: ReadonlySet<string>): readonly string[] | undefined {
   const done = new Set<string>()
   const path: string[] = []
-  const visit = (unit: string): readonly string[] | undefined => {
-    if (done.has(unit)) return undefined
-    const seen = path.indexOf(unit)
-    if (seen !== -1) return path.slice(seen)
-    path.push(unit)
-    for (const other of units) {
-      const found = other !== unit && startsAfter(graph, unit, other) ? visit(other) : undefined
-      if (found !== undefined) return found
+  const visit = (candidates: readonly string[]): readonly string[] | undefined => {
+    for (const unit of candidates) {
+      if (done.has(unit)) continue
+      if (path.includes(unit)) return path.slice(path.indexOf(unit))
+      path.push(unit)
+      const cycle = visit([...units].filter((other) => other !== unit && startsAfter(graph, unit, other)))
+      if (cycle !== undefined) return cycle
+      path.pop()
+      done.add(unit)
     }
-    path.pop()
-    done.add(unit)
     return undefined
   }
-  for (const unit of units) {
-    const found = visit(unit)
-    if (found !== undefined) return found
-  }
-  return undefined
+  return visit([...units])
 }
 
 /** Whether `unit` is started after `other`, and so stopped before it. */
