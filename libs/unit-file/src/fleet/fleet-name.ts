@@ -2,21 +2,13 @@
 
 import { goQuote, goQuoteRune } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
+import { instantiableTypes } from '../names/unit-name.ts'
 import { byteLength } from '../syntax/byte-text.ts'
 
 /** Unit types that fleetctl knows and the agent looks for in its directory; the suffix without its dot. */
 export const fleetUnitTypes = ['service', 'socket', 'timer', 'path', 'device', 'mount', 'automount'] as const
 
-const creatableTypes: ReadonlySet<string> = new Set([
-  ...fleetUnitTypes,
-  'busname',
-  'scope',
-  'slice',
-  'snapshot',
-  'swap',
-  'target',
-])
-const templatableTypes: ReadonlySet<string> = new Set(['path', 'service', 'socket', 'target', 'timer'])
+const creatableTypes = new Set([...fleetUnitTypes, 'busname', 'scope', 'slice', 'snapshot', 'swap', 'target'])
 const nameBytesMax = 256
 
 /** The reason why fleet rejects a unit name. */
@@ -63,14 +55,11 @@ export function checkFleetUnitName(name: string): Result<string, FleetNameError>
   if (dot === name.length - 1) return err({ kind: 'no-type', message: 'unit name cannot end in "."' })
   const type = name.slice(dot + 1)
   if (!creatableTypes.has(type)) return err({ kind: 'unknown-type', message: `invalid unit type: ${goQuote(type)}` })
-  if (name.includes('@') && !templatableTypes.has(type)) {
+  if (name.includes('@') && !instantiableTypes.has(type)) {
     return err({ kind: 'type-without-templates', message: `invalid unit type for template: ${goQuote(type)}` })
   }
-  for (const char of name.slice(0, dot)) {
-    if (!/^[0-9A-Za-z:_.\\@-]$/.test(char)) {
-      return err({ kind: 'bad-character', message: `invalid character ${goQuoteRune(char)} in unit name` })
-    }
-  }
+  const [bad] = /[^0-9A-Za-z:_.\\@-]/u.exec(name.slice(0, dot)) ?? []
+  if (bad) return err({ kind: 'bad-character', message: `invalid character ${goQuoteRune(bad)} in unit name` })
   if (name.startsWith('@')) return err({ kind: 'no-prefix', message: 'unit name cannot start in "@"' })
   return ok(name)
 }

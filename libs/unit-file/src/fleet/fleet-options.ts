@@ -4,7 +4,7 @@
  */
 
 import { goQuote } from '@cluster/go-text'
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { compareBytes } from '../syntax/byte-text.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
@@ -77,9 +77,8 @@ export function fleetItems(options: readonly UnitOption[]): ReadonlyMap<string, 
   const items = new Map<string, string[]>()
   for (const { section, name, value } of options) {
     if (section !== 'X-Fleet') continue
-    const existing = items.get(name)
-    if (existing === undefined) items.set(name, splitFleetValue(value))
-    else for (const item of splitFleetValue(value)) existing.push(item)
+    const existing = getOrCreate(items, name, () => [])
+    for (const item of splitFleetValue(value)) existing.push(item)
   }
   return items
 }
@@ -115,13 +114,10 @@ type FleetKey = keyof typeof fleetKeys
 export function findRequirementConflict(requirements: FleetRequirements): RequirementConflict | undefined {
   const { machineId, machineOf, conflicts, replaces, global } = requirements
   for (const peer of machineOf) {
-    for (const [key, word, globs] of [
-      ['conflicts', 'conflict', conflicts],
-      ['replaces', 'replace', replaces],
-    ] as const) {
-      const glob = globs.find((pattern) => matchGlob(pattern, peer))
+    for (const key of ['conflicts', 'replaces'] as const) {
+      const glob = requirements[key].find((pattern) => matchGlob(pattern, peer))
       if (glob === undefined) continue
-      const message = `unresolvable requirements: peer ${goQuote(peer)} matches ${word} ${goQuote(glob)}`
+      const message = `unresolvable requirements: peer ${goQuote(peer)} matches ${key.slice(0, -1)} ${goQuote(glob)}`
       return { between: ['machineOf', key], message }
     }
   }
@@ -179,7 +175,7 @@ export function requirementsOf(
 export const isFleetTrue = (value: string): boolean => ['true', 'yes', '1', 'on', 't'].includes(value.toLowerCase())
 
 /** Groups `key=value` items into sorted, unique values per key. Items that are not a pair are dropped (trap 33). */
-export function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly string[]> {
+function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly string[]> {
   const values = new Map<string, Set<string>>()
   for (const item of items) {
     const pair = metadataPair(item)

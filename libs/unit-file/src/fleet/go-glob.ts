@@ -1,8 +1,8 @@
 /** Go's `path.Match`, which fleet uses for Conflicts, Replaces and names given on the command line. */
-import { byteStringOfText, sequenceLength } from '../syntax/byte-text.ts'
+import { byteStringOfText, codePointAt, sequenceLength } from '../syntax/byte-text.ts'
 
 /**
- * Whether the whole `name` fits the Go glob `pattern`.
+ * Whether a whole name matches a Go glob.
  *
  * `*` is any run without `/`, `?` one character but `/`, `[a-z]` and `[^a-z]` are classes, `\` takes the next character
  * as it is. Case counts. A malformed pattern (open class, empty class, a `\` at the end) fits nothing.
@@ -10,12 +10,9 @@ import { byteStringOfText, sequenceLength } from '../syntax/byte-text.ts'
  *
  * @see https://pkg.go.dev/path#Match
  */
-export function matchGlob(pattern: string, name: string): boolean {
-  return matchBytes(byteStringOfText(pattern), byteStringOfText(name))
-}
-
-function matchBytes(pattern: string, wholeName: string): boolean {
-  let name = wholeName
+export function matchGlob(glob: string, wholeName: string): boolean {
+  const pattern = byteStringOfText(glob)
+  let name = byteStringOfText(wholeName)
   let at = 0
   while (at < pattern.length) {
     const chunk = nextChunk(pattern, at)
@@ -118,11 +115,6 @@ function classRune(chunk: string, start: number): { value: number; end: number }
 
 /** The character at `at` of a byte string as Go decodes it: an invalid byte is U+FFFD of length 1. */
 function decodeRune(bytes: string, at: number): { readonly value: number; readonly length: number } {
-  const first = bytes.charCodeAt(at)
-  if (first < 0x80) return { value: first, length: 1 }
   const length = sequenceLength(bytes, at)
-  if (length === 0) return { value: 0xfffd, length: 1 }
-  let value = first & (0xff >> (length + 1))
-  for (let index = at + 1; index < at + length; index++) value = (value << 6) | (bytes.charCodeAt(index) & 0x3f)
-  return { value, length }
+  return length === 0 ? { value: 0xfffd, length: 1 } : { value: codePointAt(bytes, at, length), length }
 }

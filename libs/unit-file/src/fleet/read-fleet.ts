@@ -17,16 +17,23 @@ import {
 import type { UnitOption } from '../syntax/unit-option.ts'
 
 /** A parse error. `message` is go-systemd's, byte for byte; `line` is the 1-based line at which parsing stopped. */
-export type FleetParseError = {
-  readonly kind:
-    | 'line-too-long'
-    | 'section-not-closed'
-    | 'garbage-after-section'
-    | 'newline-in-option-name'
-    | 'end-in-option-name'
-  readonly message: string
-  readonly line: number
+export type FleetParseError = { readonly kind: keyof typeof messages; readonly message: string; readonly line: number }
+
+const messages = {
+  'line-too-long': (bytesMax: string) => `line too long (max ${bytesMax} bytes)`,
+  'section-not-closed': () => 'unable to find end of section',
+  'garbage-after-section': (bytes: string) =>
+    `found garbage after section name : [${Array.from(bytes, (byte) => byte.charCodeAt(0)).join(' ')}]`,
+  'newline-in-option-name': () => 'unexpected newline encountered while parsing option name',
+  'end-in-option-name': () => 'EOF',
 }
+
+/** Builds a parse error. @param detail the line length limit, or the trimmed bytes after a section header */
+export const fleetParseError = (kind: FleetParseError['kind'], line: number, detail = ''): FleetParseError => ({
+  kind,
+  message: messages[kind](detail),
+  line,
+})
 
 const bufferBytes = 4096
 const fleetLineBytesMax = 2048
@@ -95,8 +102,9 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
     position = end
     return contentEnd
   }
-  const fail = (kind: FleetParseError['kind'], message: string) => err(parseError(bytes, position, kind, message))
-  const failTooLong = () => fail('line-too-long', lineTooLong(fleetLineBytesMax))
+  const fail = (kind: FleetParseError['kind'], detail?: string) =>
+    err(fleetParseError(kind, bytes.slice(0, position).split('\n').length, detail))
+  const failTooLong = () => fail('line-too-long', String(fleetLineBytesMax))
 
   for (;;) {
     // At the start of a section, an option, or text to skip.
@@ -109,7 +117,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
       position += 1
       if (limited && tooLong()) return failTooLong()
       const close = bytes.indexOf(']', position)
-      if (close === -1) return fail('section-not-closed', 'unable to find end of section')
+      if (close === -1) return fail('section-not-closed')
       fillThrough(close)
       const name = bytes.slice(position, close)
       position = close + 1
@@ -120,7 +128,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
         const garbage = trimSpace(bytes, suffixStart, suffixEnd)
         if (garbage !== '') {
           position = suffixStart
-          return fail('garbage-after-section', garbageMessage(garbage))
+          return fail('garbage-after-section', garbage)
         }
       }
       section = textOfByteString(name)
@@ -152,16 +160,14 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
     if (limited && tooLong()) return failTooLong()
     const nameStart = position
     for (;;) {
-      if (position >= end) return fail('end-in-option-name', 'EOF')
+      if (position >= end) return fail('end-in-option-name')
       const letter = bytes.charCodeAt(position)
       if (limited) fillCharacter(position)
-      if (letter === lineFeed || letter === carriageReturn) {
-        return fail('newline-in-option-name', 'unexpected newline encountered while parsing option name')
-      }
+      if (letter === lineFeed || letter === carriageReturn) return fail('newline-in-option-name')
       if (letter === equalsSign) break
       position += letter < 0x80 ? 1 : Math.max(1, sequenceLength(bytes, position))
     }
-    const name = trimmedName(bytes, nameStart, position)
+    const name = replacedTextOfByteString(trimSpace(bytes, nameStart, position))
     position += 1
 
     // Read the option's value, line by line.
@@ -185,20 +191,6 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
   }
 }
 
-function parseError(bytes: string, position: number, kind: FleetParseError['kind'], message: string): FleetParseError {
-  let line = 1
-  for (let index = bytes.indexOf('\n'); index !== -1 && index < position; index = bytes.indexOf('\n', index + 1)) {
-    line += 1
-  }
-  return { kind, message, line }
-}
-
-/** fleet's error message for a line that exceeds the limit. */
-export const lineTooLong = (bytesMax: number): string => `line too long (max ${bytesMax} bytes)`
-
-/** fleet's error message for text after a section header. @param garbage that text as bytes, trimmed */
-export const garbageMessage = (garbage: string): string => `found garbage after section name : [${decimals(garbage)}]`
-
 function lineBreakFrom(bytes: string, from: number): number {
   for (let index = from; index < bytes.length; index += 1) {
     const code = bytes.charCodeAt(index)
@@ -207,45 +199,30 @@ function lineBreakFrom(bytes: string, from: number): number {
   return bytes.length
 }
 
-const decimals = (byteString: string): string =>
-  Array.from({ length: byteString.length }, (_, index) => byteString.charCodeAt(index)).join(' ')
-
 const isAsciiSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d)
 
-function trimmedName(bytes: string, start: number, end: number): string {
-  const trimmed = trimSpace(bytes, start, end)
-  return replacedTextOfByteString(trimmed)
-}
-
-function isBlank(bytes: string, start: number, end: number): boolean {
-  for (let index = start; index < end; ) {
-    const code = bytes.charCodeAt(index)
-    const length = code < 0x80 ? (isAsciiSpace(code) ? 1 : 0) : wideSpaceLength(bytes, index)
-    if (length === 0) return false
-    index += length
-  }
-  return true
-}
+const isBlank = (bytes: string, start: number, end: number): boolean => skipSpace(bytes, start, end) >= end
 
 /** Go's `TrimSpace` on bytes: Unicode white space at both ends. */
 function trimSpace(bytes: string, from: number, to: number): string {
-  let start = from
+  const start = skipSpace(bytes, from, to)
   let end = to
-  for (let length = spaceLengthAt(bytes, start, end); length > 0; length = spaceLengthAt(bytes, start, end)) {
-    start += length
-  }
   for (let length = spaceLengthBefore(bytes, start, end); length > 0; length = spaceLengthBefore(bytes, start, end)) {
     end -= length
   }
   return bytes.slice(start, end)
 }
 
-function spaceLengthAt(bytes: string, start: number, end: number): number {
-  if (start >= end) return 0
-  const code = bytes.charCodeAt(start)
-  if (code < 0x80) return isAsciiSpace(code) ? 1 : 0
-  const length = wideSpaceLength(bytes, start)
-  return start + length <= end ? length : 0
+/** The index of the first byte from `from` on that is not white space. */
+function skipSpace(bytes: string, from: number, end: number): number {
+  let index = from
+  while (index < end) {
+    const code = bytes.charCodeAt(index)
+    const length = code < 0x80 ? (isAsciiSpace(code) ? 1 : 0) : wideSpaceLength(bytes, index)
+    if (length === 0 || index + length > end) break
+    index += length
+  }
+  return index
 }
 
 function spaceLengthBefore(bytes: string, start: number, end: number): number {

@@ -2,6 +2,7 @@
  * Parses a unit file into its list of options, the canonical form in which units are stored, hashed and sent. Rules:
  * docs/rules/unit-files.md §2; differences from fleet 1.0: docs/compatibility/fleet-v1.md.
  */
+
 import { err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteStringOfText } from '../syntax/byte-text.ts'
 import {
@@ -14,7 +15,7 @@ import {
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
-import { type FleetParseError, garbageMessage, lineTooLong, readAsFleet } from './read-fleet.ts'
+import { type FleetParseError, fleetParseError, readAsFleet } from './read-fleet.ts'
 
 /**
  * The parser to use. `cluster`: ours, which splits and joins lines as systemd does. `fleet`: exactly fleet 1.0's,
@@ -94,24 +95,11 @@ function writtenValue({ lines, lastLine, line, value }: AssignmentBlock): string
 /** The parse error for a block, with fleet's message, which scripts may depend on. */
 export function parseErrorOf(block: RefusedBlock): FleetParseError {
   const { line } = block
-  if (block.kind === 'overlong') {
-    return { kind: 'line-too-long', message: lineTooLong(longLineBytesMax), line }
+  if (block.kind === 'overlong') return fleetParseError('line-too-long', line, String(longLineBytesMax))
+  if (block.reason !== 'broken-header') {
+    return fleetParseError(block.lines[0]?.end === '' ? 'end-in-option-name' : 'newline-in-option-name', line)
   }
-  if (block.reason === 'broken-header') {
-    const close = block.text.indexOf(']')
-    return close === -1
-      ? { kind: 'section-not-closed', message: 'unable to find end of section', line }
-      : {
-          kind: 'garbage-after-section',
-          message: garbageMessage(byteStringOfText(trimmed(block.text.slice(close + 1)))),
-          line,
-        }
-  }
-  return block.lines[0]?.end === ''
-    ? { kind: 'end-in-option-name', message: 'EOF', line }
-    : {
-        kind: 'newline-in-option-name',
-        message: 'unexpected newline encountered while parsing option name',
-        line,
-      }
+  const close = block.text.indexOf(']')
+  if (close === -1) return fleetParseError('section-not-closed', line)
+  return fleetParseError('garbage-after-section', line, byteStringOfText(trimmed(block.text.slice(close + 1))))
 }

@@ -3,6 +3,7 @@
  * the `cluster` rules fix traps 33 to 37 of fleet 1.0.
  */
 
+import { valueOr } from '@cluster/prelude'
 import { parseUnitFile } from '../syntax/source.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedRawWords, splitWords } from '../syntax/words.ts'
@@ -64,7 +65,7 @@ export function checkRequirements(unitName: string, options: readonly UnitOption
     ...clashFindings(values),
     ...globalAtMostOne(values),
     ...unreadable.map(badQuoting),
-    ...values.filter(({ text }) => !isTemplate || !/%[nNpi]/.test(text)).flatMap((value) => valueFinding(value) ?? []),
+    ...values.filter(({ text }) => !isTemplate || !/%[nNpi]/.test(text)).flatMap(valueFindings),
     ...unknown.map(unknownKey),
   ]
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))]
@@ -108,8 +109,7 @@ const listKeys: ReadonlySet<string> = new Set([
 function wordsOf({ name, value: written }: UnitOption): readonly string[] | undefined {
   const value = joined(written)
   if (!listKeys.has(name) && !/["']/.test(value)) return [value]
-  const words = splitWords(value, quotedRawWords)
-  return words.ok ? words.value : undefined
+  return valueOr(splitWords(value, quotedRawWords), undefined)
 }
 
 /** Joins continuation lines as systemd does, dropping the comments between them. */
@@ -159,100 +159,88 @@ const badQuoting = (option: UnitOption): RequirementsFinding => ({
 })
 
 /** Checks a single word, mostly for operators, lists and patterns that users expect but fleet does not support. */
-function valueFinding(value: Value): RequirementsFinding | undefined {
-  const { name } = value.option
-  const isOf = (keys: readonly string[]): boolean => keys.includes(name)
-  if (isOf(fleetKeys.metadata)) return metadataFinding(value)
-  if (isOf(fleetKeys.machineOf)) return peerFinding(value)
-  if (isOf(fleetKeys.conflicts) || isOf(fleetKeys.replaces)) return globFinding(value)
-  if (isOf(fleetKeys.global)) return booleanFinding(value)
-  if (isOf(fleetKeys.atMostOne)) {
-    // A typo must not silently disable fencing.
-    const finding = booleanFinding(value)
-    return finding && { ...finding, severity: 'error', message: `${name}=${value.text} is neither true nor false` }
-  }
-  return isOf(fleetKeys.machineId) ? machineIdFinding(value) : undefined
+function valueFindings({ text, option }: Value): readonly RequirementsFinding[] {
+  const check = wordChecks.find(([keys]) => keys.includes(option.name))?.[1]
+  const complaint = check?.(option.name, text)
+  return complaint === undefined ? [] : [{ ...complaint, option }]
 }
 
-const unlikely = ({ option }: Value, message: string, remedy: string): RequirementsFinding => ({
+const wordChecks: readonly (readonly [
+  keys: readonly string[],
+  (key: string, text: string) => Complaint | undefined,
+])[] = [
+  [fleetKeys.metadata, checkMetadata],
+  [fleetKeys.machineOf, checkPeer],
+  [[...fleetKeys.conflicts, ...fleetKeys.replaces], checkGlob],
+  [[...fleetKeys.global, ...fleetKeys.atMostOne], checkBoolean],
+  [fleetKeys.machineId, checkMachineId],
+]
+
+/** The severity and texts of a finding about a single word. */
+type Complaint = Omit<RequirementsFinding, 'option'>
+
+const unlikely = (message: string, remedy: string): Complaint => ({
   kind: 'unlikely-value',
   severity: 'warning',
-  option,
   message,
   remedy,
 })
 
 const pairsRemedy = 'write one pair for each value that will do'
 
-function metadataFinding(item: Value): RequirementsFinding | undefined {
-  const { text, option } = item
+function checkMetadata(key: string, text: string): Complaint | undefined {
   const pair = metadataPair(text)
   const isCompared = /^!|^[^=]*[!<>~]|==/.test(text)
   if (pair === undefined || isCompared) {
     const remedy = isCompared
       ? `“=” is the only operator: ${pairsRemedy}, such as zone=a zone=b`
-      : text.includes(',')
-        ? `separate pairs by blanks: ${text.split(/,+/).join(' ')}`
-        : 'write key=value without blanks or a second “=”; put a value with blanks between double quotes: "key=a b"'
-    const message = `${option.name}= holds “${text}”, which is not key=value`
-    return { kind: 'malformed-metadata', severity: 'error', option, message, remedy }
+      : (commaRemedy('pairs', text) ??
+        'write key=value without blanks or a second “=”; put a value with blanks between double quotes: "key=a b"')
+    const message = `${key}= holds “${text}”, which is not key=value`
+    return { kind: 'malformed-metadata', severity: 'error', message, remedy }
   }
-  const { key, value } = pair
-  const alternatives = value.split(/[,|]+/).filter((word) => word !== '')
-  const isPattern = /^[!<>~]|[*?]/.test(value)
-  if (alternatives.length < 2 && !isPattern && !value.includes('%')) return undefined
-  return unlikely(
-    item,
-    `${option.name}=${text} asks for exactly the value “${value}”`,
-    value.includes('%')
-      ? ownSpecifiers
-      : isPattern
-        ? `there are no patterns and no operators: ${pairsRemedy}`
-        : `${pairsRemedy}: ${alternatives.map((word) => `${key}=${word}`).join(' ')}`,
-  )
+  const message = `${key}=${text} asks for exactly the value “${pair.value}”`
+  if (pair.value.includes('%')) return unlikely(message, ownSpecifiers)
+  if (/^[!<>~]|[*?]/.test(pair.value))
+    return unlikely(message, `there are no patterns and no operators: ${pairsRemedy}`)
+  const pairs = pair.value.split(/[,|]+/).flatMap((word) => (word === '' ? [] : `${pair.key}=${word}`))
+  return pairs.length < 2 ? undefined : unlikely(message, `${pairsRemedy}: ${pairs.join(' ')}`)
 }
+
+const commaRemedy = (items: string, text: string): string | undefined =>
+  text.includes(',') ? `separate ${items} by blanks: ${text.split(/,+/).join(' ')}` : undefined
 
 const ownSpecifiers = 'in [X-Fleet] only %n, %N, %p and %i are replaced'
 
-function peerFinding({ text, option }: Value): RequirementsFinding | undefined {
+function checkPeer(key: string, text: string): Complaint | undefined {
   if (checkFleetUnitName(text).ok) return undefined
-  const remedy = text.includes('%')
-    ? ownSpecifiers
-    : text.includes(',')
-      ? `separate names by blanks: ${text.split(/,+/).join(' ')}`
-      : checkFleetUnitName(`${text}.service`).ok
-        ? `write ${text}.service`
-        : 'write the whole name of a unit: there are no patterns here'
-  const message = `${option.name}= holds “${text}”, which is not the name of a unit: the unit would wait for it for ever`
-  return { kind: 'bad-peer', severity: 'error', option, message, remedy }
+  const completed = checkFleetUnitName(`${text}.service`)
+  const rename = completed.ok
+    ? `write ${completed.value}`
+    : 'write the whole name of a unit: there are no patterns here'
+  const remedy = text.includes('%') ? ownSpecifiers : (commaRemedy('names', text) ?? rename)
+  const message = `${key}= holds “${text}”, which is not the name of a unit: the unit would wait for it for ever`
+  return { kind: 'bad-peer', severity: 'error', message, remedy }
 }
 
-function globFinding(value: Value): RequirementsFinding | undefined {
-  const { text, option } = value
-  const isClass = text.includes('[')
-  if (text === '' || (/[.*?[\\]/.test(text) && (isClass || !/[,%]/.test(text)))) return undefined
-  const remedy = text.includes('%')
-    ? ownSpecifiers
-    : text.includes(',')
-      ? `separate patterns by blanks: ${text.split(/,+/).join(' ')}`
-      : `write ${text}.service: patterns are compared with whole names`
-  return unlikely(value, `${option.name}=${text} matches no unit, as no name is like that`, remedy)
+function checkGlob(key: string, text: string): Complaint | undefined {
+  if (text === '' || text.includes('[') || (/[.*?\\]/.test(text) && !/[,%]/.test(text))) return undefined
+  const rename = `write ${text}.service: patterns are compared with whole names`
+  const remedy = text.includes('%') ? ownSpecifiers : (commaRemedy('patterns', text) ?? rename)
+  return unlikely(`${key}=${text} matches no unit, as no name is like that`, remedy)
 }
 
-function booleanFinding(value: Value): RequirementsFinding | undefined {
-  const { text, option } = value
+function checkBoolean(key: string, text: string): Complaint | undefined {
   if (isFleetTrue(text) || /^(?:|0|f|false|n|no|off)$/i.test(text)) return undefined
-  return unlikely(value, `${option.name}=${text} counts as no`, `write ${option.name}=true`)
+  if (key !== 'AtMostOne') return unlikely(`${key}=${text} counts as no`, `write ${key}=true`)
+  // A typo must not silently disable fencing.
+  return { ...unlikely(`${key}=${text} is neither true nor false`, `write ${key}=true`), severity: 'error' }
 }
 
-function machineIdFinding(value: Value): RequirementsFinding | undefined {
-  const { text, option } = value
+function checkMachineId(key: string, text: string): Complaint | undefined {
   if (/^(?:[0-9a-f]{8}|[0-9a-f]{32})$/.test(text)) return undefined
-  return unlikely(
-    value,
-    `${option.name}=${text} is not a machine ID`,
-    'write the 32 digits that fleetctl list-machines --full shows, or the first 8 of them',
-  )
+  const remedy = 'write the 32 digits that fleetctl list-machines --full shows, or the first 8 of them'
+  return unlikely(`${key}=${text} is not a machine ID`, remedy)
 }
 
 const unknownKey = (option: UnitOption): RequirementsFinding => ({

@@ -2,6 +2,7 @@
  * Finds syntax that the cluster rejects, or reads differently than it appears. fleetctl, fleetd and lint share these
  * messages.
  */
+
 import { editDistance } from '@cluster/prelude'
 import { isValidUtf8 } from '../syntax/byte-text.ts'
 import { knownOption, knownOptions } from '../syntax/known-options.ts'
@@ -13,7 +14,7 @@ import {
   type UnitFile,
   type UnitFileBlock,
 } from '../syntax/source.ts'
-import { fleetKeys } from './fleet-options.ts'
+import { knownFleetKeys } from './fleet-options.ts'
 import { isRefused, optionOf, type RefusedBlock } from './read-options.ts'
 
 /** A syntax problem and the part of the file that it concerns. */
@@ -48,9 +49,8 @@ export function textProblems(file: UnitFile): readonly TextProblem[] {
 }
 
 function problemsOf(block: UnitFileBlock): readonly TextProblem[] {
-  const unreadable = unreadableLine(block)
   return [
-    ...(unreadable === undefined ? [] : [unreadable]),
+    ...unreadableLine(block),
     ...(isRefused(block) ? [refusal(block)] : ignoredLine(block)),
     ...(block.kind === 'header' ? misspeltSection(block) : []),
     ...(block.kind === 'assignment' ? misplacedRequirement(block) : []),
@@ -86,25 +86,18 @@ function lackOfUnit({ blocks }: UnitFile): TextProblem {
   return { kind: 'no-unit', severity: 'error', line: stray?.line ?? 1, message, remedy }
 }
 
-function unreadableLine(block: UnitFileBlock): TextProblem | undefined {
-  const cut = block.lines.findIndex(({ end }) => end.includes('\0'))
-  const problem = { kind: 'no-text', severity: 'error', block } as const
-  if (cut !== -1) {
-    const line = block.line + cut
-    return {
-      ...problem,
-      line,
-      message: `line ${line} holds a NUL character`,
-      remedy: 'a unit file is plain text: remove it',
-    }
+function unreadableLine(block: UnitFileBlock): readonly TextProblem[] {
+  const problemAt = (index: number, fault: string, remedy: string): readonly TextProblem[] => {
+    const line = block.line + index
+    return [{ kind: 'no-text', severity: 'error', block, line, message: `line ${line} ${fault}`, remedy }]
   }
+  const cut = block.lines.findIndex(({ end }) => end.includes('\0'))
+  if (cut !== -1) return problemAt(cut, 'holds a NUL character', 'a unit file is plain text: remove it')
   // systemd ignores the encoding of comments, but clients cannot submit a file that is not UTF-8.
   const isComment = block.kind === 'comment' || block.kind === 'blank'
   const isText = isComment ? (text: string): boolean => !/\p{Cs}/u.test(text) : isValidUtf8
   const bad = block.kind === 'overlong' ? -1 : block.lines.findIndex(({ text }) => !isText(text))
-  if (bad === -1) return undefined
-  const line = block.line + bad
-  return { ...problem, line, message: `line ${line} is not text in UTF-8`, remedy: 'save the file as UTF-8' }
+  return bad === -1 ? [] : problemAt(bad, 'is not text in UTF-8', 'save the file as UTF-8')
 }
 
 function refusal(block: RefusedBlock): TextProblem {
@@ -140,11 +133,9 @@ function misspeltSection(block: HeaderBlock): readonly TextProblem[] {
   return [{ kind: 'misspelt-section', severity: 'warning', block, line: block.line, message, remedy }]
 }
 
-const requirementKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
-
 function misplacedRequirement(block: AssignmentBlock): readonly TextProblem[] {
   const { section, key, line } = block
-  if (section === undefined || section === 'X-Fleet' || !requirementKeys.has(key)) return []
+  if (section === undefined || section === 'X-Fleet' || !knownFleetKeys.has(key)) return []
   if (key === 'Conflicts' || isMeantAsXFleet(section)) return []
   const message = `${key}= has no effect in [${section}]`
   return [{ kind: 'misplaced-requirement', severity: 'warning', block, line, message, remedy: 'move it to [X-Fleet]' }]
@@ -162,18 +153,13 @@ function swallowedLines(block: AssignmentBlock | JunkBlock): readonly TextProble
     const isHeader = section !== undefined && (knownOptions.has(section) || section.startsWith('X-'))
     const key = /^([A-Z][A-Za-z0-9-]+)[ \t]*=/.exec(text)?.[1]
     const isKey =
-      key !== undefined && (requirementKeys.has(key) || [...knownOptions.keys()].some((name) => knownOption(name, key)))
+      key !== undefined && (knownFleetKeys.has(key) || [...knownOptions.keys()].some((name) => knownOption(name, key)))
     if (!isHeader && !isKey) return []
-    const line = block.line + index
-    return [
-      {
-        kind: isHeader ? 'swallowed-header' : 'swallowed-key',
-        severity: isHeader ? 'error' : 'warning',
-        block,
-        line,
-        message: `“${truncateForMessage(text.trim())}” belongs to the value above it, as line ${above} ends in a backslash`,
-        remedy: `remove the backslash at the end of line ${above}`,
-      },
-    ]
+    const [kind, severity] = isHeader
+      ? (['swallowed-header', 'error'] as const)
+      : (['swallowed-key', 'warning'] as const)
+    const message = `“${truncateForMessage(text.trim())}” belongs to the value above it, as line ${above} ends in a backslash`
+    const remedy = `remove the backslash at the end of line ${above}`
+    return [{ kind, severity, block, line: block.line + index, message, remedy }]
   })
 }

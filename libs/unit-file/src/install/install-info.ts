@@ -3,7 +3,7 @@
  * section. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
 
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, map, ok, type Result } from '@cluster/prelude'
 import { baseName, parentPath } from '../names/path-text.ts'
 import { expandInstallSpecifiers, type SpecifierContext } from '../names/specifiers.ts'
 import {
@@ -13,10 +13,12 @@ import {
   parseUnitName,
   templateOf,
   unitNameBytesMax,
+  unitNameParts,
+  withInstanceOf,
 } from '../names/unit-name.ts'
-import { byteLength, compareBytes } from '../syntax/byte-text.ts'
+import { byteLength } from '../syntax/byte-text.ts'
 import { plainWords, quotedRawWords, wordsUntilError } from '../syntax/words.ts'
-import { isIgnoredFile } from '../systemd/drop-ins.ts'
+import { listByFileName } from '../systemd/drop-ins.ts'
 import { aliasableTypes, linkTarget } from '../systemd/find-unit.ts'
 import { type ParseAbort, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
@@ -78,7 +80,7 @@ export type LinkPolicy = 'all' | 'vendor-only'
 const linkHopsMax = 64
 
 /** Registers a unit by name or by absolute path. Returns the existing entry if there is one. */
-export function addInfo(
+function addInfo(
   context: InstallContext,
   nameOrPath: string,
   kind: 'named' | 'auxiliary',
@@ -106,6 +108,16 @@ const newInfo = (name: string, isAuxiliary: boolean): InstallInfo => ({
   also: [],
 })
 
+/** Registers a requested unit, then resolves it. */
+export function resolveNamedUnit(
+  context: InstallContext,
+  nameOrPath: string,
+  policy: LinkPolicy,
+): Result<InstallInfo, InstallFailure> {
+  const info = addInfo(context, nameOrPath, 'named')
+  return info.ok ? resolveInstallInfo(context, info.value, policy) : info
+}
+
 /** Finds and reads a unit, following symlinks. Returns the final target, which may have another name. */
 export function resolveInstallInfo(
   context: InstallContext,
@@ -123,7 +135,7 @@ export function resolveInstallInfo(
       return err('alias-or-link')
     }
     const target = info.linkedTo ?? ''
-    const name = filledFor(info.name, baseName(target))
+    const name = withInstanceOf(baseName(target), info.name)
     // A file linked from outside the search path keeps the link's name, as does an instance linked to its own template.
     if (info.mode === 'linked' || name === info.name) {
       info.path = target
@@ -140,33 +152,29 @@ export function resolveInstallInfo(
   return ok(info)
 }
 
-/** Instantiates a template `target` with the instance of `name`. Any other target is returned unchanged. */
-function filledFor(name: string, target: string): string {
-  const parts = parseUnitName(name)
-  return (parts.ok && parts.value.kind === 'instance' ? instantiate(target, parts.value.instance) : undefined) ?? target
-}
-
 /** Finds a unit's file and, if it is a regular file, reads it with the drop-ins of its name and its template. */
 function search(context: InstallContext, info: InstallInfo): Outcome {
   if (info.mode !== undefined) return done
   if (info.path !== undefined) return readFile(context, info, info.path)
   const place = findPlace(context, info)
-  if (!place.ok) return place
-  info.path = place.value
-  if (info.mode === 'masked' || context.depth === 'places') return done
-  for (const path of dropInsOf(context, info.name)) {
+  if (!place.ok || info.mode === 'masked' || context.depth === 'places') return place
+  // Only the drop-ins of the unit's own name and its template count here.
+  const { directories } = context.searchPath
+  const folders = ownAndTemplate(info.name).flatMap((owner) => directories.map((folder) => `${folder}/${owner}.d`))
+  for (const path of listByFileName(context.tree, folders, '.conf')) {
     const read = readDropIn(context, info, path)
     if (!read.ok) return read
   }
   return done
 }
 
-function findPlace(context: InstallContext, info: InstallInfo): Result<string, InstallFailure> {
+/** Finds a unit's file in the search path, and records its path in `info`. */
+function findPlace(context: InstallContext, info: InstallInfo): Outcome {
   for (const candidate of ownAndTemplate(info.name)) {
     for (const directory of context.searchPath.directories) {
       const tried = readFile(context, info, `${directory}/${candidate}`)
-      if (tried.ok) return ok(`${directory}/${candidate}`)
-      if (tried.error !== 'missing') return tried
+      if (tried.ok) info.path = `${directory}/${candidate}`
+      if (tried.ok || tried.error !== 'missing') return tried
     }
   }
   return err('missing')
@@ -189,10 +197,7 @@ export const lookupOnlyContext = (context: InstallContext): InstallContext => ({
 /** Locates a unit without following its symlinks. */
 export function locateUnit(context: InstallContext, name: string): Result<InstallInfo, InstallFailure> {
   const info = newInfo(name, false)
-  const place = findPlace(lookupOnlyContext(context), info)
-  if (!place.ok) return place
-  info.path = place.value
-  return ok(info)
+  return map(findPlace(lookupOnlyContext(context), info), () => info)
 }
 
 /** Classifies a path as a regular file, a mask, an alias or a linked unit. */
@@ -229,22 +234,6 @@ function readFile(context: InstallContext, info: InstallInfo, path: string): Out
   return read
 }
 
-/**
- * Only drop-ins of the unit's own name and its template count here. For equal file names, the highest directory wins.
- */
-function dropInsOf({ tree, searchPath: { directories } }: InstallContext, name: string): readonly string[] {
-  const found = new Map<string, string>()
-  for (const owner of ownAndTemplate(name)) {
-    for (const directory of directories) {
-      for (const file of tree.list(`${directory}/${owner}.d`)) {
-        if (!file.endsWith('.conf') || isIgnoredFile(file) || found.has(file)) continue
-        found.set(file, `${directory}/${owner}.d/${file}`)
-      }
-    }
-  }
-  return [...found].sort(([one], [other]) => compareBytes(one, other)).map(([, path]) => path)
-}
-
 function readDropIn(context: InstallContext, info: InstallInfo, path: string): Outcome {
   const node = context.tree.follow(path)
   if (node === undefined) return err(context.tree.realPath(path) === undefined ? 'alias-or-link' : 'missing')
@@ -277,15 +266,10 @@ function assign(context: InstallContext, info: InstallInfo, key: string, value: 
   if (key === 'WantedBy') info.wantedBy = added(info.wantedBy)
   else if (key === 'RequiredBy') info.requiredBy = added(info.requiredBy)
   else if (key === 'Alias') {
-    if (mayHaveAliases(info.name)) info.aliases = added(info.aliases)
+    if (aliasableTypes.has(unitNameParts(info.name)?.type ?? '')) info.aliases = added(info.aliases)
   } else if (key === 'Also') return assignAlso(context, info, value)
   else if (key === 'DefaultInstance') return assignDefaultInstance(context, info, value)
   return done
-}
-
-function mayHaveAliases(name: string): boolean {
-  const parts = parseUnitName(name)
-  return parts.ok && aliasableTypes.has(parts.value.type)
 }
 
 function assignAlso(context: InstallContext, info: InstallInfo, value: string): Outcome {
@@ -301,8 +285,7 @@ function assignAlso(context: InstallContext, info: InstallInfo, value: string): 
 }
 
 function assignDefaultInstance(context: InstallContext, info: InstallInfo, value: string): Outcome {
-  const parts = parseUnitName(info.name)
-  if (!parts.ok || parts.value.kind !== 'template') return done
+  if (unitNameParts(info.name)?.kind !== 'template') return done
   const instance = expandInstallWord(context, info, value)
   if (!instance.ok) return instance
   if (/[^A-Za-z0-9:_.\\@-]/u.test(instance.value)) return err('invalid')

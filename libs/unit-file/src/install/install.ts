@@ -3,25 +3,27 @@
  * functions return the symlinks to create. Rules: systemd 252, docs/rules/unit-files.md §8.
  */
 
-import { err, ok, type Result } from '@cluster/prelude'
+import { type Err, err, ok, type Result } from '@cluster/prelude'
+import { escapeBusLabel } from '../names/escape.ts'
 import { baseName, isPathLength, parentPath, simplifyPath } from '../names/path-text.ts'
 import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
 import {
-  instantiate,
   isLoadableName,
   mangleRemarks,
   mangleUnitName,
   parseUnitName,
   templateOf,
+  unitNameParts,
+  withInstanceOf,
 } from '../names/unit-name.ts'
-import { compareBytes, encodeText } from '../syntax/byte-text.ts'
+import { compareBytes } from '../syntax/byte-text.ts'
+import { wordSet } from '../syntax/words.ts'
 import { isCompatibleLink, isIgnoredFile } from '../systemd/drop-ins.ts'
 import { aliasRefusal } from '../systemd/find-unit.ts'
 import { loadUnit } from '../systemd/load-unit.ts'
 import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-path.ts'
 import type { UnitTree } from '../systemd/unit-tree.ts'
 import {
-  addInfo,
   expandInstallWord,
   type InstallContext,
   type InstallFailure,
@@ -31,6 +33,7 @@ import {
   lookupOnlyContext,
   nameForSpecifiers,
   resolveInstallInfo,
+  resolveNamedUnit,
 } from './install-info.ts'
 
 /** Options for enabling, linking and masking. */
@@ -165,38 +168,25 @@ export function maskUnits(tree: UnitTree, names: readonly string[], options: Ins
   const run = createRun(tree, options)
   const typed = readNames(run, names, 'to mask')
   if (!typed.ok) return refused(run, typed.error)
-  const unnamed = typed.value.find((name) => !isBusName(name))
-  for (const name of typed.value.slice(0, unnamed === undefined ? undefined : typed.value.indexOf(unnamed))) {
+  for (const name of typed.value) {
+    const parts = unitNameParts(name)
+    // systemctl queries the manager about each name that is not a template.
+    if (parts === undefined || !(parts.kind === 'template' || isLoadableName(parts))) {
+      const reason = parts
+        ? `Unknown object '/org/freedesktop/systemd1/unit/${escapeBusLabel(name)}'.`
+        : `Unit name ${name} is neither a valid invocation ID nor unit name.`
+      return { ...outcome(run, 1), messages: [...run.messages, `Failed to get properties: ${reason}`] }
+    }
     if (!isKnownUnit(run, name)) run.messages.push(`Unit ${name} does not exist, proceeding anyway.`)
-  }
-  if (unnamed !== undefined) {
-    const reason = parseUnitName(unnamed).ok
-      ? `Unknown object '${busPath(unnamed)}'.`
-      : `Unit name ${unnamed} is neither a valid invocation ID nor unit name.`
-    return { ...outcome(run, 1), messages: [...run.messages, `Failed to get properties: ${reason}`] }
   }
   for (const name of typed.value) link(run, `${run.directory}/${name}`, '/dev/null', 'kept')
   return ended(run, 'mask')
 }
 
-/** Whether the manager has an object for a unit of this name, or the name is a template's, for which none is needed. */
-function isBusName(name: string): boolean {
-  const parts = parseUnitName(name)
-  return parts.ok && (parts.value.kind === 'template' || isLoadableName(parts.value))
-}
-
-/** The D-Bus object path of a unit. */
-const busPath = (name: string): string =>
-  `/org/freedesktop/systemd1/unit/${Array.from(encodeText(name), (byte, index) => {
-    const character = String.fromCharCode(byte)
-    const isPlain = /[A-Za-z]/.test(character) || (index > 0 && /[0-9]/.test(character))
-    return isPlain ? character : `_${byte.toString(16).padStart(2, '0')}`
-  }).join('')}`
-
 /** Whether the manager would load something under this name. */
 function isKnownUnit(run: Run, name: string): boolean {
   const { tree, searchPath, machine } = run
-  if (parseUnitName(name).ok && templateOf(name) === name) {
+  if (templateOf(name) === name) {
     return searchPath.directories.some((directory) => tree.follow(`${directory}/${name}`) !== undefined)
   }
   const loaded = loadUnit(tree, name, { specifiers: machine, searchPath })
@@ -213,8 +203,7 @@ export function unitFileStates(tree: UnitTree, names: readonly string[], options
   const states: UnitFileState[] = []
   for (const name of typed.value) {
     const run = createRun(tree, options)
-    const info = name.startsWith('/') ? err('invalid' as const) : addInfo(run, name, 'named')
-    const found = info.ok ? resolveInstallInfo(run, info.value, 'all') : info
+    const found = name.startsWith('/') ? err('invalid' as const) : resolveNamedUnit(run, name, 'all')
     if (!found.ok) {
       const message = `Failed to get unit file state for ${name}: ${systemWords[found.error]}`
       return { exit: 1, states, messages: [...remarks.messages, message] }
@@ -225,14 +214,8 @@ export function unitFileStates(tree: UnitTree, names: readonly string[], options
   return { exit: isOn ? 0 : 1, states, messages: remarks.messages }
 }
 
-const onStates: ReadonlySet<UnitFileState> = new Set([
-  'enabled',
-  'enabled-runtime',
-  'static',
-  'alias',
-  'indirect',
-  'generated',
-])
+/** The states for which `systemctl is-enabled` exits with 0. */
+const onStates = wordSet('enabled enabled-runtime static alias indirect generated')
 
 const nothingToInstall =
   'The unit files have no installation config (WantedBy=, RequiredBy=, Also= or Alias= in [Install], DefaultInstance= in a template), so there is nothing to enable.'
@@ -310,8 +293,7 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
 function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   for (const name of names.filter((typed) => typed.endsWith('.service') && !typed.startsWith('/'))) {
     const places = lookupOnlyContext(run)
-    const info = addInfo(places, name, 'named')
-    const found = info.ok ? resolveInstallInfo(places, info.value, 'vendor-only') : info
+    const found = resolveNamedUnit(places, name, 'vendor-only')
     if (found.ok || found.error === 'missing' || found.error === 'alias-or-link') continue
     return [...places.remarks, `Failed to look up unit file state: ${systemWords[found.error]}`]
   }
@@ -356,14 +338,18 @@ function failureText(failure: InstallFailure, subject: string): string {
   return before + subject + behind
 }
 
-/** The subject is simplified like a path, without redundant slashes. */
-const note = (run: Run, failure: InstallFailure, subject: string): void =>
-  void run.failures.push(failureText(failure, simplifyPath(subject)))
+/** Records a failure. Its subject is simplified like a path, without redundant slashes. */
+const note = (run: Run, failure: InstallFailure, subject: string): Err<'failed'> =>
+  fail(run, failureText(failure, simplifyPath(subject)))
+
+function fail(run: Run, message: string): Err<'failed'> {
+  run.failures.push(message)
+  return err('failed')
+}
 
 /** Registers a requested unit. Returns an error message if it cannot be enabled at all. */
 function discover(run: Run, nameOrPath: string): string | undefined {
-  const info = addInfo(run, nameOrPath, 'named')
-  const found = info.ok ? resolveInstallInfo(run, info.value, 'all') : info
+  const found = resolveNamedUnit(run, nameOrPath, 'all')
   if (!found.ok) return failureText(found.error, simplifyPath(nameOrPath))
   const { mode, path = '' } = found.value
   if (mode === 'masked') return failureText('masked', simplifyPath(path))
@@ -383,7 +369,7 @@ type Applied = Result<number, 'failed'>
  */
 function apply(run: Run, info: InstallInfo): Applied {
   const path = info.path ?? ''
-  if (!isInDirectories(run, path) && !link(run, `${run.directory}/${info.name}`, path, 'kept')) return err('failed')
+  if (!isInDirectories(run, path) && !link(run, `${run.directory}/${info.name}`, path, 'kept').ok) return err('failed')
   let result = applyAliases(run, info, path)
   for (const [words, suffix] of [
     [info.wantedBy, 'wants'],
@@ -401,10 +387,9 @@ function applyAliases(run: Run, info: InstallInfo, path: string): Applied {
   let failed = false
   for (const word of info.aliases) {
     const alias = expandInstallWord(run, info, word)
-    if (!alias.ok) note(run, alias.error, word)
-    const verified = alias.ok ? verifyAlias(run, alias.value, info) : err('failed' as const)
+    const verified = alias.ok ? verifyAlias(run, alias.value, info) : note(run, alias.error, word)
     if (verified.ok && verified.value === undefined) continue
-    if (verified.ok && link(run, `${run.directory}/${verified.value}`, path, 'kept')) count = 1
+    if (verified.ok && link(run, `${run.directory}/${verified.value}`, path, 'kept').ok) count = 1
     else failed = true
   }
   return failed ? err('failed') : ok(count)
@@ -421,81 +406,55 @@ function applyDependencies(
   const name = nameForSpecifiers(info)
   if (info.defaultInstance !== undefined) {
     const instance = name === info.name ? err('invalid' as const) : locateUnit(run, name)
-    if (!instance.ok) {
-      run.failures.push(systemWords[instance.error])
-      return err('failed')
-    }
-    if (instance.value.mode === 'masked') {
-      note(run, 'masked', instance.value.path ?? '')
-      return err('failed')
-    }
+    if (!instance.ok) return fail(run, systemWords[instance.error])
+    if (instance.value.mode === 'masked') return note(run, 'masked', instance.value.path ?? '')
   }
-  let failed = false
+  const failuresBefore = run.failures.length
   for (const word of words) {
     const wanting = expandInstallWord(run, info, word)
-    const parts = wanting.ok ? parseUnitName(wanting.value) : wanting
+    const kind = wanting.ok ? unitNameParts(wanting.value)?.kind : undefined
     if (!wanting.ok) note(run, wanting.error, word)
-    else if (!parts.ok) note(run, 'bad-name', wanting.value)
-    else if (parts.value.kind === 'plain' && templateOf(name) === name) note(run, 'no-template', wanting.value)
+    else if (kind === undefined) note(run, 'bad-name', wanting.value)
+    else if (kind === 'plain' && templateOf(name) === name) note(run, 'no-template', wanting.value)
     else {
-      if (!link(run, `${run.directory}/${wanting.value}.${suffix}/${name}`, path, 'replaced')) failed = true
+      link(run, `${run.directory}/${wanting.value}.${suffix}/${name}`, path, 'replaced')
       if (!isInstalled(run, wanting.value)) run.absentUnits.add(wanting.value)
-      continue
     }
-    failed = true
   }
-  return failed ? err('failed') : ok(1)
+  return run.failures.length > failuresBefore ? err('failed') : ok(1)
 }
 
 /** The alias with the unit's instance filled in; undefined if the alias is the unit's own name. */
 function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<string | undefined, 'failed'> {
-  const cannot = (shown: string): Result<never, 'failed'> => {
-    run.failures.push(`Cannot alias ${name} as ${simplifyPath(shown)}.`)
-    return err('failed')
-  }
+  const cannot = (shown: string) => fail(run, `Cannot alias ${name} as ${simplifyPath(shown)}.`)
   const slash = alias.lastIndexOf('/')
   if (slash !== -1) {
     // A legacy form of WantedBy=: an alias inside another unit's `.wants/` directory.
     const wanting = parseUnitName(/^(.+)\.(?:wants|requires)\/*$/.exec(alias.slice(0, slash))?.[1] ?? '')
-    if (!wanting.ok) {
-      note(run, 'bad-reference', alias)
-      return err('failed')
-    }
+    if (!wanting.ok) return note(run, 'bad-reference', alias)
     const fits = isCompatibleLink(alias.slice(slash + 1), name, wanting.value.kind === 'template')
     return fits ? ok(alias) : cannot(alias)
   }
-  const unit = parseUnitName(name)
-  const filled = unit.ok && unit.value.kind === 'instance' ? (instantiate(alias, unit.value.instance) ?? alias) : alias
+  const filled = withInstanceOf(alias, name)
   const refusal = aliasRefusal(filled, name)
   if (refusal?.kind === 'circle') return ok(undefined)
   return refusal === undefined ? ok(filled) : cannot(filled)
 }
 
-/**
- * Records a symlink to create unless it exists. Returns false and records the failure if another file is in the way.
- */
-function link(run: Run, path: string, to: string, existing: 'kept' | 'replaced'): boolean {
-  if (!isPathLength(path)) {
-    note(run, 'too-long', path)
-    return false
-  }
-  const made = run.links.get(path)
+/** Records a symlink to create unless it exists. Fails if another file is in the way. */
+function link(run: Run, path: string, to: string, existing: 'kept' | 'replaced'): Result<void, 'failed'> {
+  if (!isPathLength(path)) return note(run, 'too-long', path)
   const node = run.tree.look(path)
-  const target = made ?? (node?.kind === 'link' ? node.target : undefined)
-  if (target === undefined && node !== undefined) {
-    note(run, 'exists', path)
-    return false
-  }
+  const target = run.links.get(path) ?? (node?.kind === 'link' ? node.target : undefined)
+  if (target === undefined && node !== undefined) return note(run, 'exists', path)
   if (target !== undefined) {
-    if (isEquivalent(run, path, target, to)) return true
-    if (existing === 'kept') {
-      run.failures.push(`File ${path} already exists and is a symlink to ${simplifyPath(target)}.`)
-      return false
-    }
+    if (isEquivalent(run, path, target, to)) return ok(undefined)
+    if (existing === 'kept')
+      return fail(run, `File ${path} already exists and is a symlink to ${simplifyPath(target)}.`)
     run.messages.push(`Removed "${path}".`)
   }
   run.links.set(path, to)
-  return true
+  return ok(undefined)
 }
 
 /** Whether two symlink targets are equivalent: the same file, or files of the same name in the search path. */
@@ -513,8 +472,7 @@ function stateOf(run: Run, name: string, info: InstallInfo): UnitFileState {
   const directory = parentPath(path)
   const { generatorDirectories, transientDirectory } = run.searchPath
   if (info.mode === 'masked') return isRuntime(run, directory) ? 'masked-runtime' : 'masked'
-  const isInstance = templateOf(info.name) !== undefined && templateOf(info.name) !== info.name
-  if (!isInstance && baseName(path) !== name) return 'alias'
+  if (unitNameParts(info.name)?.kind !== 'instance' && baseName(path) !== name) return 'alias'
   if (generatorDirectories.includes(directory)) return 'generated'
   if (directory === transientDirectory) return 'transient'
   const known = new Set([info.name, ...info.aliases, nameForSpecifiers(info)])
@@ -553,8 +511,7 @@ function stateByLinks(
     if (path.startsWith(`${directory}/`)) isBelowFile = true
   }
   if (best !== undefined) return best
-  const isInstance = templateOf(name) !== undefined && templateOf(name) !== name
-  return elsewhere && isInstance ? 'static' : linked
+  return elsewhere && unitNameParts(name)?.kind === 'instance' ? 'static' : linked
 }
 
 /** Names of links in a unit directory that make the unit start or give it another name. */

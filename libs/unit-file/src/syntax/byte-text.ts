@@ -19,7 +19,7 @@ export function decodeBytes(bytes: Uint8Array): string {
   try {
     return strictDecoder.decode(bytes)
   } catch {
-    return decodeByteString(byteStringOfBytes(bytes), (byte) => String.fromCharCode(0xdc00 + byte))
+    return textOfByteString(byteStringOfBytes(bytes))
   }
 }
 
@@ -28,20 +28,11 @@ export function encodeText(text: string): Uint8Array {
   if (!surrogate.test(text)) return encoder.encode(text)
   const bytes = new Uint8Array(text.length * 3)
   let length = 0
-  let start = 0
-  for (let index = 0; index < text.length; index += 1) {
-    const code = text.charCodeAt(index)
-    if (code >= 0xd800 && code < 0xdc00) {
-      const next = text.charCodeAt(index + 1)
-      if (next >= 0xdc00 && next < 0xe000) index += 1
-    } else if (code >= 0xdc80 && code <= 0xdcff) {
-      length += encoder.encodeInto(text.slice(start, index), bytes.subarray(length)).written
-      bytes[length] = code - 0xdc00
-      length += 1
-      start = index + 1
-    }
+  // With the `u` flag the class matches only lone surrogates. The separators are at the odd indexes.
+  for (const [index, part] of text.split(/([\udc80-\udcff])/u).entries()) {
+    if (index % 2 === 1) bytes[length++] = part.charCodeAt(0) - 0xdc00
+    else length += encoder.encodeInto(part, bytes.subarray(length)).written
   }
-  length += encoder.encodeInto(text.slice(start), bytes.subarray(length)).written
   return bytes.slice(0, length)
 }
 
@@ -103,7 +94,8 @@ function decodeByteString(byteString: ByteString, ofInvalid: (byte: number) => s
 export const sequenceLength = (byteString: ByteString, index: number): number =>
   byteString.charCodeAt(index) < 0x80 ? 1 : utf8SequenceLength(byteString, index)
 
-function codePointAt(byteString: ByteString, index: number, length: number): number {
+/** Decodes the valid UTF-8 sequence of `length` bytes that starts at `index`. */
+export function codePointAt(byteString: ByteString, index: number, length: number): number {
   let code = byteString.charCodeAt(index)
   if (length > 1) code &= 0x7f >> length
   for (let offset = 1; offset < length; offset += 1) code = (code << 6) | (byteString.charCodeAt(index + offset) & 0x3f)

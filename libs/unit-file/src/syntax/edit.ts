@@ -2,6 +2,7 @@
  * Edits a unit file's source text: only the affected lines change, and everything else is preserved byte for byte.
  * systemd reads the result as the old file plus exactly that change. Rules: docs/rules/unit-files.md §13.
  */
+import { groupBy } from '@cluster/prelude'
 import { UnitFileError, type UnitFileErrorCode } from '../errors.ts'
 import { byteLength } from './byte-text.ts'
 import { knownOption } from './known-options.ts'
@@ -111,6 +112,8 @@ function valueAt({ blocks }: UnitFile, index: number): string | undefined {
 
 const textOf = (block: UnitFileBlock): string => block.lines.map(({ text, end }) => text + end).join('')
 
+const indentOf = ({ lines }: UnitFileBlock): string => /^\ufeff?([ \t]*)/.exec(lines[0]?.text ?? '')?.[1] ?? ''
+
 /** Produces the new text of a block. `hasMark` is true if the block contains the file's byte order mark. */
 type Change = (block: UnitFileBlock, hasMark: boolean) => string
 
@@ -125,14 +128,12 @@ const replaced =
   (value: string): Change =>
   (block, hasMark) => {
     if (block.kind !== 'assignment') return textOf(block)
-    const [first, ...rest] = block.lines
-    const comments = rest.filter(({ text }) => isComment(text))
-    const indent = /^\ufeff?([ \t]*)/.exec(first?.text ?? '')?.[1] ?? ''
+    const comments = block.lines.slice(1).filter(({ text }) => isComment(text))
     const head = block.text.slice(0, block.text.length - block.value.length)
     // An empty “Key =” has no space after the “=”, so add one to match.
     const gap = block.value === '' && / =$/.test(head) && value !== '' ? ' ' : ''
     const end = block.lines.at(-1)?.end ?? ''
-    const line = `${indent}${head}${gap}${value}`.trimEnd() + end
+    const line = `${indentOf(block)}${head}${gap}${value}`.trimEnd() + end
     const above = comments.map(({ text, end: commentEnd }) => text + (commentEnd || '\n')).join('')
     return `${hasMark ? `${byteOrderMark}${above === '' ? '' : '\n'}` : ''}${above}${line}`
   }
@@ -166,8 +167,7 @@ function withBlocks({ blocks }: UnitFile, changes: ReadonlyMap<number, Change>):
 /** Inserts the assignment below block `index`, with the same indentation. */
 function insertAfter(file: UnitFile, index: number, { key, value }: Assignment): UnitFile {
   const neighbour = file.blocks[index]
-  const indent =
-    neighbour?.kind === 'assignment' ? (/^\ufeff?([ \t]*)/.exec(neighbour.lines[0]?.text ?? '')?.[1] ?? '') : ''
+  const indent = neighbour?.kind === 'assignment' ? indentOf(neighbour) : ''
   return insertText(file, index + 1, `${indent}${key}${equalsOf(file)}${value}`.trimEnd() + lineEndOf(file))
 }
 
@@ -188,11 +188,8 @@ function insertSection(file: UnitFile, { section, key, value }: Assignment): Uni
   const before = blocks[at - 1]
   const blankBefore = before === undefined || before.kind === 'blank' ? '' : end
   const blankAfter = at < blocks.length ? end : ''
-  return insertText(
-    file,
-    at,
-    `${blankBefore}[${section}]${end}${`${key}${equalsOf(file)}${value}`.trimEnd()}${end}${blankAfter}`,
-  )
+  const line = `${key}${equalsOf(file)}${value}`.trimEnd()
+  return insertText(file, at, `${blankBefore}[${section}]${end}${line}${end}${blankAfter}`)
 }
 
 /**
@@ -245,8 +242,5 @@ function equalsOf({ blocks }: UnitFile): string {
   return mostFrequent(spacings) ?? '='
 }
 
-function mostFrequent(texts: readonly string[]): string | undefined {
-  const counts = new Map<string, number>()
-  for (const text of texts) counts.set(text, (counts.get(text) ?? 0) + 1)
-  return [...counts].sort(([, one], [, other]) => other - one)[0]?.[0]
-}
+const mostFrequent = (texts: readonly string[]): string | undefined =>
+  [...groupBy(texts, (text) => text).values()].sort((one, other) => other.length - one.length)[0]?.[0]

@@ -134,28 +134,11 @@ function splitAtLineFeeds(text: string): readonly PhysicalLine[] {
   return lines
 }
 
-function splitAtAnyEnd(text: string): readonly PhysicalLine[] {
-  const lines: PhysicalLine[] = []
-  for (let start = 0; start < text.length; ) {
-    let end = start
-    while (end < text.length && !isLineEnd(text.charCodeAt(end))) end += 1
-    let next = end
-    let seen = 0
-    while (next < text.length && (seen & zeroEnd) === 0) {
-      const kind = lineEndKind(text.charCodeAt(next))
-      if (kind === 0 || (seen & kind) !== 0) break
-      seen |= kind
-      next += 1
-    }
-    lines.push({ text: text.slice(start, end), end: text.slice(end, next) })
-    start = next
-  }
-  return lines
-}
+const splitAtAnyEnd = (text: string): readonly PhysicalLine[] =>
+  Array.from(text.matchAll(anyLine), ([, line = '', end = '']) => ({ text: line, end }))
 
-const zeroEnd = 1
-const lineEndKind = (code: number): number => (code === 0 ? zeroEnd : code === 0x0a ? 2 : code === 0x0d ? 4 : 0)
-const isLineEnd = (code: number): boolean => code === 0x0a || code === 0x0d || code === 0
+const anyLine = /(?!$)([^\n\r\0]*)((?:\n\r?|\r\n?)?\0?)/g
+
 const isSpace = (code: number): boolean => code === 0x20 || code === 0x09 || code === 0x0a || code === 0x0d
 
 /** systemd's `strstrip`: exactly space, tab, LF and CR. */
@@ -218,30 +201,25 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
   let markSeen = markSeenBefore
   let length = 0
   let lengthBytes = 0
+  const joined = (count: number, lastLine: number, overlong = false): Joined => {
+    return { text: texts.join(''), parts, count, lastLine, markSeen, overlong }
+  }
   for (let index = from; ; index += 1) {
     const line = lines[index]
-    if (line === undefined) {
-      // A continuation at the end of the file still counts; systemd reports it with the next line number.
-      return { text: texts.join(''), parts, count: index - from, lastLine: index + 1, markSeen, overlong: false }
-    }
-    if (isOverlong(line.text)) {
-      return { text: '', parts, count: index - from + 1, lastLine: index + 1, markSeen, overlong: true }
-    }
+    // A continuation at the end of the file still counts; systemd reports it with the next line number.
+    if (line === undefined) return joined(index - from, index + 1)
+    if (isOverlong(line.text)) return joined(index - from + 1, index + 1, true)
     if (isComment(line.text) && index > from) continue
     const marked: boolean = !markSeen && line.text.startsWith(byteOrderMark)
     if (marked) markSeen = true
     const text = marked ? line.text.slice(1) : line.text
     const continued = endsEscaped(text)
     lengthBytes += byteLength(text)
-    if (index > from && lengthBytes > longLineBytesMax) {
-      return { text: '', parts, count: index - from + 1, lastLine: index + 1, markSeen, overlong: true }
-    }
+    if (index > from && lengthBytes > longLineBytesMax) return joined(index - from + 1, index + 1, true)
     parts.push({ start: length, line: index + 1, column: marked ? 2 : 1 })
     texts.push(continued ? `${text.slice(0, -1)} ` : text)
     length += text.length
-    if (!continued) {
-      return { text: texts.join(''), parts, count: index - from + 1, lastLine: index + 1, markSeen, overlong: false }
-    }
+    if (!continued) return joined(index - from + 1, index + 1)
   }
 }
 

@@ -2,8 +2,9 @@
  * Words, quotes and C escapes of values, as systemd's `extract_first_word` finds them. Rules:
  * docs/rules/unit-files.md §3.1. No shell is involved: only blanks, quotes and backslashes mean anything.
  */
+
 import { err, ok, type Result } from '@cluster/prelude'
-import { decodeBytes, encodeText } from './byte-text.ts'
+import { decodeBytes, encodeText, isValidUtf8 } from './byte-text.ts'
 
 /** How quotes and backslashes are interpreted. Each key has one syntax (`knownOption(...).split`). */
 export type WordSyntax = {
@@ -128,15 +129,8 @@ export function wordsUntilError(
 /** A word written so that `splitWords(…, escapedWords)` gives it back. */
 export function quoteWord(word: string): string {
   if (/^[\w./:@%+=,~-]+$/.test(word)) return word
-  let text = ''
-  for (const character of word) {
-    const code = character.codePointAt(0) ?? 0
-    if (code >= 0xdc80 && code <= 0xdcff) text += `\\x${(code - 0xdc00).toString(16)}`
-    else if (character === '"' || character === '\\') text += `\\${character}`
-    else if (code < 0x20 || code === 0x7f) text += `\\x${code.toString(16).padStart(2, '0')}`
-    else text += character
-  }
-  return `"${text}"`
+  const hex = (character: string) => `\\x${(character.charCodeAt(0) & 0xff).toString(16).padStart(2, '0')}`
+  return `"${word.replace(/["\\]/g, '\\$&').replace(/[\0-\x1f\x7f\udc80-\udcff]/gu, hex)}"`
 }
 
 /** Decodes C escapes without splitting; `undefined` if one is unknown. `zero` says whether `\x00` is allowed. */
@@ -148,17 +142,14 @@ export function unescapeText(text: string, zero: 'refused' | 'allowed' = 'refuse
       index += 1
       continue
     }
-    const isZero = zero === 'allowed' && /^(?:x00|u0000|U00000000|000)/.test(text.slice(index + 1, index + 10))
-    const undone = isZero ? { text: '\0', rest: index + 1 + zeroLength(text[index + 1]) } : cEscape(text, index + 1)
+    const nul = zero === 'allowed' ? /^\\(?:x00|u0000|U00000000|000)/.exec(text.slice(index, index + 10)) : null
+    const undone = nul === null ? cEscape(text, index + 1) : { text: '\0', rest: index + nul[0].length }
     if (undone === undefined) return undefined
     result += undone.text
     index = undone.rest
   }
   return whole(result)
 }
-
-const zeroLengths: Readonly<Record<string, number>> = { x: 3, u: 5, U: 9, 0: 3 }
-const zeroLength = (kind = ''): number => zeroLengths[kind] ?? 0
 
 type Escape = { readonly text: string; readonly rest: number }
 
@@ -195,28 +186,11 @@ function cEscape(text: string, at: number): Escape | undefined {
   const character = text[at] ?? ''
   const simple = simpleEscapes[character]
   if (simple !== undefined) return { text: simple, rest: at + 1 }
-  if (character === 'x') return numberEscape(text, at + 1, 2, 16, byteText)
-  if (character === 'u') return numberEscape(text, at + 1, 4, 16, codeText)
-  if (character === 'U')
-    return numberEscape(text, at + 1, 8, 16, (code) => (isCharacter(code) ? codeText(code) : undefined))
-  if (character >= '0' && character <= '7') {
-    return numberEscape(text, at, 3, 8, (code) => (code > 255 ? undefined : byteText(code)))
-  }
-  return undefined
-}
-
-function numberEscape(
-  text: string,
-  from: number,
-  digits: number,
-  base: number,
-  toText: (code: number) => string | undefined,
-): Escape | undefined {
-  const figures = text.slice(from, from + digits)
-  if (figures.length !== digits || !(base === 16 ? /^[\da-f]+$/i : /^[0-7]+$/).test(figures)) return undefined
-  const code = Number.parseInt(figures, base)
-  const result = code === 0 ? undefined : toText(code)
-  return result === undefined ? undefined : { text: result, rest: from + digits }
+  const [written] = /^(?:x[\da-fA-F]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[0-3][0-7]{2})/.exec(text.slice(at, at + 9)) ?? []
+  if (written === undefined) return undefined
+  const code = /^\d/.test(written) ? Number.parseInt(written, 8) : Number.parseInt(written.slice(1), 16)
+  if (code === 0 || (character === 'U' && !isCharacter(code))) return undefined
+  return { text: character === 'u' || character === 'U' ? codeText(code) : byteText(code), rest: at + written.length }
 }
 
 const byteText = (byte: number): string => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)
@@ -228,11 +202,7 @@ const codeText = (code: number): string =>
     : String.fromCodePoint(code)
 
 /** A Unicode character as systemd sees it: no surrogate, no non-character, nothing above U+10FFFF. */
-export const isCharacter = (code: number): boolean =>
-  code <= 0x10ffff &&
-  !(code >= 0xd800 && code <= 0xdfff) &&
-  !(code >= 0xfdd0 && code <= 0xfdef) &&
-  (code & 0xfffe) !== 0xfffe
+const isCharacter = (code: number): boolean => code <= 0x10ffff && isValidUtf8(String.fromCodePoint(code))
 
 /** Adjacent byte escapes may together form valid UTF-8, so decode the word again. */
 const whole = (word: string): string => (/[\udc80-\udcff]/.test(word) ? decodeBytes(encodeText(word)) : word)

@@ -1,7 +1,7 @@
 /** Which drop-ins and `.wants/` links belong to a unit, and in which order? docs/rules/unit-files.md §7.3, §7.4. */
 
 import { baseName } from '../names/path-text.ts'
-import { instantiate, parseUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
+import { instantiate, parseUnitName, templateOf, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
@@ -33,8 +33,7 @@ export function findDependencyLinks(
   const verb = kind === 'wants' ? 'Wants' : 'Requires'
   const warn = (text: string): void =>
     void messages.push({ kind: 'bad-link', priority: 'warning', text: `${verb} ${text}` })
-  const parts = parseUnitName(unit.id)
-  const instance = parts.ok ? parts.value.instance : ''
+  const { instance = '', prefix = '' } = unitNameParts(unit.id) ?? {}
   for (const link of findEntries(tree, path, unit, `.${kind}`, '')) {
     const name = baseName(link)
     if (isMask(tree.follow(link))) continue
@@ -46,8 +45,7 @@ export function findDependencyLinks(
       if (!isCompatibleLink(name, baseName(node.target), instance !== '')) {
         warn(`dependency dropin ${link} target ${node.target} has different name`)
       }
-      const dependency =
-        entry.value.kind === 'template' ? instantiate(name, instance || (parts.ok ? parts.value.prefix : '')) : name
+      const dependency = entry.value.kind === 'template' ? instantiate(name, instance || prefix) : name
       if (dependency !== undefined) units.add(dependency)
     }
   }
@@ -75,17 +73,21 @@ function findEntries(
 ): readonly string[] {
   const type = id.slice(id.lastIndexOf('.') + 1)
   const others = names.filter((name) => name !== id)
-  const found = new Map<string, string>()
-  for (const name of [id, ...others, type]) {
+  const folders = [id, ...others, type].flatMap((name) => {
     const levels = levelsOf(name)
-    for (const directory of directories) {
-      for (const level of levels) {
-        const real = tree.realPath(`${directory}/${level}${suffix}`)
-        if (real === undefined) continue
-        for (const file of tree.list(real)) {
-          if (file.endsWith(fileSuffix) && !isIgnoredFile(file) && !found.has(file)) found.set(file, `${real}/${file}`)
-        }
-      }
+    return directories.flatMap((folder) =>
+      levels.flatMap((level) => tree.realPath(`${folder}/${level}${suffix}`) ?? []),
+    )
+  })
+  return listByFileName(tree, folders, fileSuffix)
+}
+
+/** The paths of the files in some directories, sorted by file name. For equal names, the first directory wins. */
+export function listByFileName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
+  const found = new Map<string, string>()
+  for (const folder of folders) {
+    for (const file of tree.list(folder)) {
+      if (file.endsWith(suffix) && !isIgnoredFile(file) && !found.has(file)) found.set(file, `${folder}/${file}`)
     }
   }
   return [...found].sort(([one], [other]) => compareBytes(one, other)).map(([, path]) => path)

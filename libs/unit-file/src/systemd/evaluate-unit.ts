@@ -2,7 +2,7 @@
  * Evaluates a unit's files as systemd 252 does: the effective settings, the journal messages, and whether the unit
  * loads. The caller chooses the files and their order (load-unit.ts). Rules: docs/rules/unit-files.md §1.4, §4.4.
  */
-import { assert } from '@cluster/prelude'
+import { assert, getOrCreate } from '@cluster/prelude'
 import { UnitFileError } from '../errors.ts'
 import { anyMachine, expandSpecifiers, type SpecifierContext } from '../names/specifiers.ts'
 import { parseUnitName, type UnitNameParts, type UnitType, unitTypes } from '../names/unit-name.ts'
@@ -235,11 +235,7 @@ class EvaluationState {
     }
     const drop = (key: string, rest: string): void => this.#drop(`Dependency ${key}=${rest} ${merged}`)
     for (const key of keys) drop(key, other)
-    for (const key of keys) {
-      const inverse = inverseDependencies[key]
-      if (inverse === undefined) continue
-      drop(inverse, `${asked} in ${other}`)
-    }
+    for (const inverse of keys.flatMap((key) => inverseDependencies[key] ?? [])) drop(inverse, `${asked} in ${other}`)
   }
 
   /** Applies a file. Returns the reason if parsing stopped early. */
@@ -265,12 +261,8 @@ class EvaluationState {
       return undefined
     }
     const place = file === undefined ? { line } : { line, file }
-    if (value === '' && option.reset) {
-      this.#reset(name)
-      for (const finding of resetFindings(key, section)) this.messages.push({ ...finding, ...place })
-      return undefined
-    }
-    if (value === '' && adds(option)) {
+    if (value === '' && (option.reset || adds(option))) {
+      if (option.reset) this.#reset(name)
       for (const finding of resetFindings(key, section)) this.messages.push({ ...finding, ...place })
       return undefined
     }
@@ -278,8 +270,7 @@ class EvaluationState {
     const reading = readValue({ unitName: this.#unitName, section, key, value, option, isSet, expand })
     for (const { part: _, ...finding } of reading.findings) this.messages.push({ ...finding, ...place })
     if (reading.commands !== undefined) {
-      const commands = this.commands.get(key) ?? []
-      this.commands.set(key, commands)
+      const commands = getOrCreate(this.commands, key, () => [])
       // No spread, here and below: a line may have more items than a call accepts as arguments.
       for (const command of reading.commands) commands.push(command)
     }
@@ -339,10 +330,13 @@ class EvaluationState {
       this.settings.set(name, [...values])
       return
     }
-    const list = this.settings.get(name) ?? []
-    this.settings.set(name, list)
+    const list = getOrCreate(this.settings, name, () => [])
     if (option.type === 'unit names') {
-      for (const unit of values) this.#depend(name, list, unit)
+      const key = name.slice('Unit.'.length)
+      for (const unit of values) {
+        if (!this.#names.has(unit)) this.#putOnce(name, list, unit, unit)
+        else if (warnedDependencies.has(key)) this.#drop(`Dependency ${key}=${this.#unitName} is dropped.`)
+      }
     } else if (name.endsWith('.Environment')) {
       // A later assignment replaces an earlier one to the same variable.
       for (const assignment of values) this.#putOnce(name, list, variableName(assignment), assignment)
@@ -352,21 +346,9 @@ class EvaluationState {
   }
 
   #putOnce(name: string, list: string[], identity: string, entry: string): void {
-    const places = this.#places.get(name) ?? new Map<string, number>()
-    this.#places.set(name, places)
-    const place = places.get(identity) ?? list.length
-    places.set(identity, place)
+    const places = getOrCreate(this.#places, name, () => new Map())
+    const place = getOrCreate(places, identity, () => list.length)
     list[place] = entry
-  }
-
-  #depend(name: string, list: string[], unit: string): void {
-    if (!this.#names.has(unit)) {
-      this.#putOnce(name, list, unit, unit)
-      return
-    }
-    const key = name.slice('Unit.'.length)
-    if (!warnedDependencies.has(key)) return
-    this.#drop(`Dependency ${key}=${this.#unitName} is dropped.`)
   }
 
   #drop(text: string): void {

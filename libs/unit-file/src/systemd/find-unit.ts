@@ -2,8 +2,16 @@
  * Which file is a unit's main file, and which names does the unit go by? docs/rules/unit-files.md §5 (aliases), §7.2.
  */
 
+import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
-import { instantiate, parseUnitName, templateOf, type UnitNameParts } from '../names/unit-name.ts'
+import {
+  instantiableTypes,
+  instantiate,
+  parseUnitName,
+  templateOf,
+  type UnitNameParts,
+  withInstanceOf,
+} from '../names/unit-name.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
@@ -31,7 +39,6 @@ export type FoundUnit = {
 const aliasHopsMax = 8
 /** Types of units that may have other names. */
 export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
-const templatableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'timer', 'path'])
 
 /**
  * Lists the unit files on the search path. If several directories have a name, the one with the highest priority wins.
@@ -76,9 +83,7 @@ export function linkTarget(
   if (!directories.some((unitDirectory) => path.startsWith(`${unitDirectory}/`))) return { kind: 'linked', path }
   const refusal = aliasRefusal(name, baseName(path))
   if (refusal === undefined) return { kind: 'alias', name: baseName(path), path }
-  return refusal.kind === 'circle'
-    ? { kind: 'refused', reason: refusal.kind }
-    : { kind: 'refused', reason: refusal.kind, message: refusal.message }
+  return { kind: 'refused', reason: refusal.kind, ...(refusal.kind !== 'circle' && { message: refusal.message }) }
 }
 
 /**
@@ -99,7 +104,7 @@ export function aliasRefusal(name: string, target: string): AliasRefusal | undef
   if (!from.ok) return badName(`not a valid unit name "${name}": Invalid argument`)
   const { kind, type, instance } = from.value
   if (!aliasableTypes.has(type)) return badName('symlinks are not allowed for units of this type, rejecting.')
-  if (kind !== 'plain' && !templatableTypes.has(type))
+  if (kind !== 'plain' && !instantiableTypes.has(type))
     return badName(`templates not allowed for ${type} units, rejecting.`)
   if (name === target) return { kind: 'circle', message: `${name}: an alias of itself` }
   const to = parseUnitName(target)
@@ -114,35 +119,27 @@ export function aliasRefusal(name: string, target: string): AliasRefusal | undef
   return undefined
 }
 
-type Lookup =
-  | { readonly kind: 'found'; readonly path: string }
-  | { readonly kind: 'missing' }
-  | { readonly kind: 'loop' }
-
-/** Follows aliases to a file. An alias of an instance that has no file leads on to its template. */
-function lookUp(targets: ReadonlyMap<string, string>, name: string): Lookup {
+/** Follows aliases to the path of a file. An alias of an instance that has no file leads on to its template. */
+function lookUp(targets: ReadonlyMap<string, string>, name: string): Result<string, 'missing' | 'loop'> {
   let current = name
   for (let hops = 0; hops < aliasHopsMax; hops++) {
     const target = targets.get(current) ?? (hops === 0 ? undefined : targets.get(templateOf(current) ?? ''))
-    if (target === undefined) return { kind: 'missing' }
-    if (target.startsWith('/')) return { kind: 'found', path: target }
+    if (target === undefined) return err('missing')
+    if (target.startsWith('/')) return ok(target)
     current = target
   }
-  return { kind: 'loop' }
+  return err('loop')
 }
 
 function aliasesOf(tree: UnitTree, targets: ReadonlyMap<string, string>): ReadonlyMap<string, readonly string[]> {
   const aliases = new Map<string, string[]>()
   for (const name of targets.keys()) {
     const found = lookUp(targets, name)
-    if (found.kind !== 'found') continue
-    const node = tree.follow(found.path)
+    if (!found.ok) continue
+    const node = tree.follow(found.value)
     if (node === undefined || isMask(node)) continue
-    const main = withInstanceOf(baseName(found.path), name)
-    if (main === undefined) continue
-    const known = aliases.get(main)
-    if (known === undefined) aliases.set(main, [name])
-    else known.push(name)
+    const main = mainNameOf(baseName(found.value), name)
+    if (main !== undefined) getOrCreate(aliases, main, () => []).push(name)
   }
   return aliases
 }
@@ -150,32 +147,27 @@ function aliasesOf(tree: UnitTree, targets: ReadonlyMap<string, string>): Readon
 /** The main file and the names of a unit. `unit` is plain or an instance. */
 export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts): FoundUnit {
   const own = lookUp(targets, unit.name)
-  const found = own.kind === 'missing' && unit.kind === 'instance' ? lookUp(targets, templateOf(unit.name) ?? '') : own
-  if (found.kind !== 'found') return { id: unit.name, names: [unit.name] }
-  const file = baseName(found.path)
-  const main = withInstanceOf(file, unit.name) ?? unit.name
-  const known = new Set<string>([
-    unit.name,
-    file,
-    ...(aliases.get(unit.name) ?? []).map((alias) => filled(alias, unit)),
-  ])
+  const usesTemplate = !own.ok && own.error === 'missing' && unit.kind === 'instance'
+  const found = usesTemplate ? lookUp(targets, templateOf(unit.name) ?? '') : own
+  if (!found.ok) return { id: unit.name, names: [unit.name] }
+  const file = baseName(found.value)
+  const main = mainNameOf(file, unit.name) ?? unit.name
+  const ownAliases = (aliases.get(unit.name) ?? []).map((alias) => withInstanceOf(alias, unit.name))
+  const known = new Set([unit.name, file, ...ownAliases])
   for (const alias of aliases.get(file) ?? []) {
-    const name = filled(alias, unit)
+    const name = withInstanceOf(alias, unit.name)
     // An instance with a file of its own is not an alias, though its template is one.
     const other = name === alias ? undefined : lookUp(targets, name)
-    if (other?.kind !== 'found' || baseName(other.path) === file) known.add(name)
+    if (!other?.ok || baseName(other.value) === file) known.add(name)
   }
   // An instance gets a name from its template, but that is the primary name only if the map knows it: not if the
   // template is masked or the instance has its own file.
-  const names = new Set([...known].map((name) => filled(name, unit)))
-  return { fragment: found.path, id: known.has(main) ? main : unit.name, names: [...names].sort() }
+  const names = new Set([...known].map((name) => withInstanceOf(name, unit.name)))
+  return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }
 
-const filled = (name: string, { kind, instance }: UnitNameParts): string =>
-  (kind === 'instance' ? instantiate(name, instance) : undefined) ?? name
-
 /** The template with the instance of `name` put in; any other name stays. Absent where the result is not a name. */
-function withInstanceOf(file: string, name: string): string | undefined {
+function mainNameOf(file: string, name: string): string | undefined {
   const unit = parseUnitName(name)
   if (!unit.ok || unit.value.kind !== 'instance' || templateOf(file) !== file) return file
   return instantiate(file, unit.value.instance)

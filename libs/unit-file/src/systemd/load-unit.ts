@@ -54,11 +54,8 @@ export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instan
  * @param name a full unit name; refused if it is invalid, a template, or an instance of a type without instances
  */
 export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}): Result<LoadedUnit, LoadError> {
-  const {
-    specifiers: given = anyMachine,
-    searchPath = systemSearchPath,
-    files = mapUnitFiles(tree, searchPath),
-  } = options
+  const { specifiers: given = anyMachine, searchPath = systemSearchPath } = options
+  const files = options.files ?? mapUnitFiles(tree, searchPath)
   const parsed = parseUnitName(name)
   if (!parsed.ok) return parsed
   const unit = parsed.value
@@ -75,13 +72,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
   }
   const { fragmentPath: _other, ...machine } = given
   const specifiers = main === undefined ? machine : { ...machine, fragmentPath: tree.realPath(main.path) ?? main.path }
-  const sources = {
-    unitName: found.id,
-    aliases: found.names,
-    mainName: name,
-    specifiers,
-    main,
-  }
+  const sources = { unitName: found.id, aliases: found.names, mainName: name, specifiers, main }
 
   // If parsing of the main file is aborted, loading ends before drop-ins and aliases are considered.
   const alone = evaluateFiles({ ...sources, unitName: name, aliases: [] })
@@ -136,16 +127,8 @@ function readMain(tree: UnitTree, path: string): File | undefined {
 const readDropIn = (tree: UnitTree, path: string): File => readMain(tree, path) ?? { path, text: '' }
 
 function notFound(name: string, { messages }: UnitFileMap, fragment: string | undefined): LoadedUnit {
-  const unreadable =
-    fragment === undefined
-      ? []
-      : [
-          {
-            kind: 'bad-link' as const,
-            priority: 'notice' as const,
-            text: `${name}: Failed to open ${fragment}: No such file or directory`,
-          },
-        ]
+  const text = `${name}: Failed to open ${fragment}: No such file or directory`
+  const unreadable: UnitMessage[] = fragment === undefined ? [] : [{ kind: 'bad-link', priority: 'notice', text }]
   return {
     loadState: 'not-found',
     id: name,

@@ -26,7 +26,6 @@ export type SystemdAssignment = {
   /** The line that messages name: the last one of the assignment. */
   readonly line: number
   readonly keyAt: Position
-  readonly valueAt: Position
   readonly file?: string | undefined
 }
 
@@ -100,8 +99,8 @@ export function readSections(file: SystemdFile, type: UnitType): ParsedSections 
       if (!block.key.startsWith('X-')) say('unknown-key', block.lastLine, text)
       continue
     }
-    const { key, value, lastLine: line, at: keyAt, valueAt } = block
-    events.push({ kind: 'assignment', assignment: { section, key, value, line, keyAt, valueAt, ...origin } })
+    const { key, value, lastLine: line, at: keyAt } = block
+    events.push({ kind: 'assignment', assignment: { section, key, value, line, keyAt, ...origin } })
   }
   return { events }
 }

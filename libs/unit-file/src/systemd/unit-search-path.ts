@@ -14,33 +14,27 @@ export type UnitSearchPath = {
   readonly transientDirectory: string
 }
 
+const directories = [
+  '/etc/systemd/system.control',
+  '/run/systemd/system.control',
+  '/run/systemd/transient',
+  '/run/systemd/generator.early',
+  '/etc/systemd/system',
+  '/etc/systemd/system.attached',
+  '/run/systemd/system',
+  '/run/systemd/system.attached',
+  '/run/systemd/generator',
+  '/usr/local/lib/systemd/system',
+  '/usr/lib/systemd/system',
+  '/run/systemd/generator.late',
+]
+
 /** The system manager's search path, on a machine where `/lib` is `/usr/lib`. */
 export const systemSearchPath: UnitSearchPath = {
-  directories: [
-    '/etc/systemd/system.control',
-    '/run/systemd/system.control',
-    '/run/systemd/transient',
-    '/run/systemd/generator.early',
-    '/etc/systemd/system',
-    '/etc/systemd/system.attached',
-    '/run/systemd/system',
-    '/run/systemd/system.attached',
-    '/run/systemd/generator',
-    '/usr/local/lib/systemd/system',
-    '/usr/lib/systemd/system',
-    '/run/systemd/generator.late',
-  ],
+  directories,
   configDirectory: '/etc/systemd/system',
   runtimeDirectory: '/run/systemd/system',
-  runtimeDirectories: [
-    '/run/systemd/system.control',
-    '/run/systemd/transient',
-    '/run/systemd/generator.early',
-    '/run/systemd/system',
-    '/run/systemd/system.attached',
-    '/run/systemd/generator',
-    '/run/systemd/generator.late',
-  ],
-  generatorDirectories: ['/run/systemd/generator.early', '/run/systemd/generator', '/run/systemd/generator.late'],
+  runtimeDirectories: directories.filter((directory) => directory.startsWith('/run/')),
+  generatorDirectories: directories.filter((directory) => directory.includes('/generator')),
   transientDirectory: '/run/systemd/transient',
 }

@@ -2,6 +2,7 @@
  * Verifies a unit after all its files are read, as systemd 252 does. The first failing check decides. Rules:
  * docs/rules/unit-files.md §4.4.
  */
+import { valueOr } from '@cluster/prelude'
 import { escapePath } from '../names/escape.ts'
 import { simplifyPath } from '../names/path-text.ts'
 import { isSliceName, pathOfUnitName, type UnitNameParts, type UnitType } from '../names/unit-name.ts'
@@ -26,7 +27,7 @@ export type UnitToVerify = {
 }
 
 /** The service's `Type=`, or its default. */
-export function serviceType({ settings, commands }: UnitToVerify): string {
+function serviceType({ settings, commands }: UnitToVerify): string {
   const given = settings.get('Service.Type')?.[0]
   if (given !== undefined) return given
   if (settings.get('Service.BusName') !== undefined) return 'dbus'
@@ -36,9 +37,10 @@ export function serviceType({ settings, commands }: UnitToVerify): string {
 /** Verifies a unit of any type. */
 export function verifyUnit(parts: UnitNameParts, unit: UnitToVerify): VerifyResult {
   if (parts.type === 'slice' && !isSliceName(parts)) return { refused: 'error', messages: [] }
-  if (lacksPath(parts, unit.settings)) return { refused: 'error', messages: [] }
+  if (parts.type in pathSettings && pathOf(parts, unit.settings) === undefined)
+    return { refused: 'error', messages: [] }
   if (listensAboveParent(unit.settings)) return { refused: 'error', error: 'Operation not permitted', messages: [] }
-  const refusal = judges[parts.type]?.(parts, unit)
+  const refusal = refusalOf(parts, unit)
   if (refusal === undefined) return { messages: parts.type === 'service' ? serviceRemarks(unit) : [] }
   const sentence = sentences[refusal]
   const text = typeof sentence === 'string' ? sentence : (sentence[parts.type] ?? '')
@@ -76,13 +78,33 @@ const sentences: Readonly<Record<UnitRefusal, string | Readonly<Partial<Record<U
   'no-trigger': { timer: 'Timer unit lacks value setting. Refusing.', path: 'Path unit lacks path setting. Refusing.' },
 }
 
-type Judge = (parts: UnitNameParts, unit: UnitToVerify) => UnitRefusal | undefined
-
 const count = (commands: UnitToVerify['commands'], key: string): number => commands.get(key)?.length ?? 0
 const value = (settings: Settings, name: string): string | undefined => settings.get(name)?.[0]
 const isOn = (settings: Settings, name: string): boolean => parseBoolean(value(settings, name) ?? 'no') === true
 
-function judgeService(_parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | undefined {
+function refusalOf(parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | undefined {
+  const { settings } = unit
+  switch (parts.type) {
+    case 'service':
+      return serviceRefusal(unit)
+    case 'socket':
+      return socketRefusal(settings)
+    case 'mount':
+    case 'automount':
+    case 'swap':
+      return mountRefusal(parts, settings)
+    case 'timer': {
+      const onChange = isOn(settings, 'Timer.OnClockChange') || isOn(settings, 'Timer.OnTimezoneChange')
+      return onChange || hasAny(settings, /^Timer\.On(?!ClockChange|TimezoneChange)/) ? undefined : 'no-trigger'
+    }
+    case 'path':
+      return hasAny(settings, /^Path\.(?:Path|DirectoryNotEmpty)/) ? undefined : 'no-trigger'
+    default:
+      return undefined
+  }
+}
+
+function serviceRefusal(unit: UnitToVerify): UnitRefusal | undefined {
   const { settings, commands } = unit
   const starts = count(commands, 'ExecStart')
   const type = serviceType(unit)
@@ -95,10 +117,10 @@ function judgeService(_parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | 
   if (oneshot && /^(?:always|on-success)$/.test(value(settings, 'Service.Restart') ?? '')) return 'oneshot-restarts'
   if (oneshot && value(settings, 'Service.ExitType') === 'cgroup') return 'oneshot-exit-type'
   if (type === 'dbus' && settings.get('Service.BusName') === undefined) return 'no-bus-name'
-  return killsTooLittle(settings, 'Service') ? 'pam-kill-mode' : undefined
+  return hasKillModeUnfitForPam(settings, 'Service') ? 'pam-kill-mode' : undefined
 }
 
-const killsTooLittle = (settings: Settings, section: string): boolean =>
+const hasKillModeUnfitForPam = (settings: Settings, section: string): boolean =>
   value(settings, `${section}.PAMName`) !== undefined &&
   !/^(?:control-group|mixed)$/.test(value(settings, `${section}.KillMode`) ?? 'control-group')
 
@@ -126,14 +148,14 @@ function serviceRemarks(unit: UnitToVerify): readonly UnitMessage[] {
 const hasAny = (settings: Settings, pattern: RegExp): boolean =>
   [...settings].some(([name, values]) => pattern.test(name) && values.length > 0)
 
-function judgeSocket(_parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
+function socketRefusal(settings: Settings): UnitRefusal | undefined {
   if (!hasAny(settings, /^Socket\.Listen/)) return 'no-address'
   const accepts = isOn(settings, 'Socket.Accept')
   if (accepts && !hasAny(settings, /^Socket\.Listen(?:Stream|SequentialPacket)$/)) return 'accepts-datagrams'
   const connections = parseUnsigned(value(settings, 'Socket.MaxConnections') ?? '64')
   if (accepts && connections.ok && connections.value === 0) return 'accepts-nobody'
   if (accepts && settings.has('Socket.Service')) return 'accepts-for-service'
-  return killsTooLittle(settings, 'Socket') ? 'pam-kill-mode' : undefined
+  return hasKillModeUnfitForPam(settings, 'Socket') ? 'pam-kill-mode' : undefined
 }
 
 /** Whether a socket listens on a path with `..`, for which systemd cannot add mount dependencies. */
@@ -142,28 +164,14 @@ const listensAboveParent = (settings: Settings): boolean =>
     settings.get(`Socket.Listen${kind}`)?.some((address) => /^\/(?:.*\/)?\.\.(?:\/|$)/s.test(address)),
   )
 
-/** Whether a path, escaped, is the unit's own name. */
-function isNameOf(path: string, parts: UnitNameParts): boolean {
-  const escaped = escapePath(path)
-  return escaped.ok && `${escaped.value}.${parts.type}` === parts.name
-}
-
-function judgeMount(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
-  const where = value(settings, 'Mount.Where') ?? pathOfName(parts)
-  if (where === undefined || !isNameOf(where, parts)) return 'other-path'
+/** Verifies a mount, automount or swap unit, whose name must be its escaped path. */
+function mountRefusal(parts: UnitNameParts, settings: Settings): UnitRefusal | undefined {
+  const path = pathOf(parts, settings) ?? ''
+  if (parts.type === 'automount' && path === '/') return 'automounts-root'
+  if (valueOr(escapePath(path), undefined) !== parts.stem) return 'other-path'
+  if (parts.type !== 'mount') return undefined
   if (!settings.has('Mount.What')) return 'no-source'
-  return killsTooLittle(settings, 'Mount') ? 'pam-kill-mode' : undefined
-}
-
-function judgeAutomount(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
-  const where = value(settings, 'Automount.Where') ?? pathOfName(parts)
-  if (where === '/') return 'automounts-root'
-  return where !== undefined && isNameOf(where, parts) ? undefined : 'other-path'
-}
-
-function judgeSwap(parts: UnitNameParts, { settings }: UnitToVerify): UnitRefusal | undefined {
-  const what = value(settings, 'Swap.What') ?? pathOfName(parts)
-  return what !== undefined && isNameOf(what, parts) ? undefined : 'other-path'
+  return hasKillModeUnfitForPam(settings, 'Mount') ? 'pam-kill-mode' : undefined
 }
 
 /** The setting that holds the path of a mount, automount or swap unit. It defaults to the path in the unit's name. */
@@ -173,39 +181,14 @@ const pathSettings: Readonly<Record<string, string>> = {
   swap: 'Swap.What',
 }
 
-/** Whether the unit needs a path but has none, neither in its settings nor in its name. */
-function lacksPath(parts: UnitNameParts, settings: Settings): boolean {
-  const setting = pathSettings[parts.type]
-  return setting !== undefined && value(settings, setting) === undefined && pathOfName(parts) === undefined
-}
+const pathOf = (parts: UnitNameParts, settings: Settings): string | undefined =>
+  value(settings, pathSettings[parts.type] ?? '') ?? valueOr(pathOfUnitName(parts), undefined)
 
 /** systemd's description of a unit without `Description=`; undefined if that is just the unit's name. */
 export function defaultDescription(parts: UnitNameParts, settings: Settings): string | undefined {
   if (parts.name === '-.slice') return 'Root Slice'
   if (parts.name === 'system.slice') return 'System Slice'
-  if (parts.type === 'mount' || parts.type === 'swap') {
-    const path = value(settings, pathSettings[parts.type] ?? '')
-    return path === undefined ? pathOfName(parts) : simplifyPath(path)
-  }
-  const path = parts.type === 'slice' ? pathOfName(parts) : undefined
-  return path === undefined ? undefined : `Slice ${path}`
-}
-
-function pathOfName(parts: UnitNameParts): string | undefined {
-  const path = pathOfUnitName(parts)
-  return path.ok ? path.value : undefined
-}
-
-const judges: Readonly<Partial<Record<UnitNameParts['type'], Judge>>> = {
-  service: judgeService,
-  socket: judgeSocket,
-  mount: judgeMount,
-  automount: judgeAutomount,
-  swap: judgeSwap,
-  timer: (_parts, { settings }) => {
-    if (hasAny(settings, /^Timer\.On(?!ClockChange|TimezoneChange)/)) return undefined
-    if (isOn(settings, 'Timer.OnClockChange') || isOn(settings, 'Timer.OnTimezoneChange')) return undefined
-    return 'no-trigger'
-  },
-  path: (_parts, { settings }) => (hasAny(settings, /^Path\.(?:Path|DirectoryNotEmpty)/) ? undefined : 'no-trigger'),
+  const path = /^(?:mount|swap|slice)$/.test(parts.type) ? pathOf(parts, settings) : undefined
+  if (path === undefined) return undefined
+  return parts.type === 'slice' ? `Slice ${path}` : simplifyPath(path)
 }

@@ -481,11 +481,11 @@ describe('reports no reason for', () => {
 })
 
 it('every setup exit status of systemd is traced to its option', () => {
-  for (const [status, { keys }] of setupFailures) {
+  for (const [status, { keys }] of Object.entries(setupFailures)) {
     for (const key of keys) {
       const text = `[Socket]\n${key}=1\n[Service]\nExecStart=/usr/bin/web\n${key}=1\n`
       const name = key.startsWith('Socket') ? 'web.socket' : 'web.service'
-      expect(diagnose(name, text, exited(status))?.line, `${status} ${key}`).toContain(`${key}=1`)
+      expect(diagnose(name, text, exited(Number(status)))?.line, `${status} ${key}`).toContain(`${key}=1`)
     }
   }
 })
