@@ -23,25 +23,7 @@ import { aliasableTypes, linkTarget } from '../systemd/find-unit.ts'
 import { type ParseAbort, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
 import { isMask, type UnitTree } from '../systemd/unit-tree.ts'
-
-/** Why an install operation failed. Each has an errno text; install.ts has a specific message for most. */
-export type InstallFailure =
-  | 'alias-or-link'
-  | 'bad-name'
-  | 'bad-reference'
-  | 'bad-specifier'
-  | 'broken-header'
-  | 'broken-link'
-  | 'directory'
-  | 'exists'
-  | 'generated'
-  | 'invalid'
-  | 'masked'
-  | 'missing'
-  | 'no-template'
-  | 'too-long'
-  | 'too-long-line'
-  | 'unit-directory'
+import type { InstallFailure } from './install-failure.ts'
 
 /** The install state collected for a unit so far, like systemd's `InstallInfo`. */
 export type InstallInfo = {

@@ -23,10 +23,10 @@ import { aliasRefusal } from '../systemd/find-unit.ts'
 import { loadUnit } from '../systemd/load-unit.ts'
 import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-path.ts'
 import type { UnitTree } from '../systemd/unit-tree.ts'
+import { errnoText, failureText, type InstallFailure } from './install-failure.ts'
 import {
   expandInstallWord,
   type InstallContext,
-  type InstallFailure,
   type InstallInfo,
   isInstalled,
   locateUnit,
@@ -123,7 +123,7 @@ export function enableUnits(tree: UnitTree, names: readonly string[], options: I
   const [failure] = run.failures
   // As in systemd, an earlier success hides a later failure, as long as the operation as a whole succeeds.
   if (failed || (failure !== undefined && !happened)) {
-    return refused(run, `Failed to enable unit: ${failure ?? systemWords.invalid}`)
+    return refused(run, `Failed to enable unit: ${failure ?? errnoText('invalid')}`)
   }
   if (rules === 0) run.messages.push(nothingToInstall)
   return outcome(run, 0)
@@ -144,7 +144,7 @@ export function linkUnits(tree: UnitTree, paths: readonly string[], options: Ins
   }
   for (const path of typed.value) {
     const failure = linkFailure(run, path)
-    if (failure !== undefined) return refused(run, `Failed to link unit: ${failureText(failure, simplifyPath(path))}`)
+    if (failure !== undefined) return refused(run, `Failed to link unit: ${failureText(failure, path)}`)
   }
   for (const path of new Set(typed.value)) {
     if (!isInDirectories(run, path)) link(run, `${run.directory}/${baseName(path)}`, path, 'kept')
@@ -205,7 +205,7 @@ export function unitFileStates(tree: UnitTree, names: readonly string[], options
     const run = createRun(tree, options)
     const found = name.startsWith('/') ? err('invalid' as const) : resolveNamedUnit(run, name, 'all')
     if (!found.ok) {
-      const message = `Failed to get unit file state for ${name}: ${systemWords[found.error]}`
+      const message = `Failed to get unit file state for ${name}: ${errnoText(found.error)}`
       return { exit: 1, states, messages: [...remarks.messages, message] }
     }
     states.push(stateOf(run, name, found.value))
@@ -280,7 +280,7 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
     run.messages.push(...mangleRemarks(typed, operation))
     run.remarksSaid = run.messages.length
     const name = mangleUnitName(typed)
-    if (!name.ok) return err(`Failed to mangle unit name or path '${typed}': ${systemWords.invalid}`)
+    if (!name.ok) return err(`Failed to mangle unit name or path '${typed}': ${errnoText('invalid')}`)
     read.push(name.value)
   }
   return ok(read)
@@ -295,52 +295,14 @@ function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
     const places = lookupOnlyContext(run)
     const found = resolveNamedUnit(places, name, 'vendor-only')
     if (found.ok || found.error === 'missing' || found.error === 'alias-or-link') continue
-    return [...places.remarks, `Failed to look up unit file state: ${systemWords[found.error]}`]
+    return [...places.remarks, `Failed to look up unit file state: ${errnoText(found.error)}`]
   }
   return []
 }
 
-const systemWords: Readonly<Record<InstallFailure, string>> = {
-  'alias-or-link': 'Too many levels of symbolic links',
-  'bad-name': 'Structure needs cleaning',
-  'bad-reference': 'Invalid cross-device link',
-  'bad-specifier': 'Invalid slot',
-  'broken-header': 'Bad message',
-  'broken-link': 'Link has been severed',
-  directory: 'Is a directory',
-  exists: 'File exists',
-  generated: 'Cannot assign requested address',
-  invalid: 'Invalid argument',
-  masked: 'Operation not possible due to RF-kill',
-  missing: 'No such file or directory',
-  'no-template': 'Identifier removed',
-  'too-long': 'File name too long',
-  'too-long-line': 'No buffer space available',
-  'unit-directory': 'Text file busy',
-}
-
-/** For failures with a specific message: the text before and after the unit's name. */
-const managerMessages: Readonly<Partial<Record<InstallFailure, readonly [before: string, behind: string]>>> = {
-  'alias-or-link': ['Refusing to operate on alias name or linked unit file: ', ''],
-  'bad-name': ['"', '" is not a valid unit name.'],
-  'bad-reference': ['Invalid unit reference ', '.'],
-  'bad-specifier': ['Invalid specifier in ', '.'],
-  exists: ['File ', ' already exists.'],
-  generated: ['Unit ', ' is transient or generated.'],
-  masked: ['Unit file ', ' is masked.'],
-  missing: ['Unit file ', ' does not exist.'],
-  'no-template': ['Destination unit ', ' is a non-template unit.'],
-  'unit-directory': ['File ', ' is under the systemd unit hierarchy already.'],
-}
-
-function failureText(failure: InstallFailure, subject: string): string {
-  const [before, behind] = managerMessages[failure] ?? ['File ', `: ${systemWords[failure]}`]
-  return before + subject + behind
-}
-
-/** Records a failure. Its subject is simplified like a path, without redundant slashes. */
+/** Records a failure. */
 const note = (run: Run, failure: InstallFailure, subject: string): Err<'failed'> =>
-  fail(run, failureText(failure, simplifyPath(subject)))
+  fail(run, failureText(failure, subject))
 
 function fail(run: Run, message: string): Err<'failed'> {
   run.failures.push(message)
@@ -350,12 +312,12 @@ function fail(run: Run, message: string): Err<'failed'> {
 /** Registers a requested unit. Returns an error message if it cannot be enabled at all. */
 function discover(run: Run, nameOrPath: string): string | undefined {
   const found = resolveNamedUnit(run, nameOrPath, 'all')
-  if (!found.ok) return failureText(found.error, simplifyPath(nameOrPath))
+  if (!found.ok) return failureText(found.error, nameOrPath)
   const { mode, path = '' } = found.value
-  if (mode === 'masked') return failureText('masked', simplifyPath(path))
+  if (mode === 'masked') return failureText('masked', path)
   const { generatorDirectories, transientDirectory } = run.searchPath
   const isMade = [...generatorDirectories, transientDirectory].includes(parentPath(path))
-  return isMade ? failureText('generated', simplifyPath(path)) : undefined
+  return isMade ? failureText('generated', path) : undefined
 }
 
 const isInDirectories = ({ searchPath: { directories } }: Run, path: string): boolean =>
@@ -406,7 +368,7 @@ function applyDependencies(
   const name = nameForSpecifiers(info)
   if (info.defaultInstance !== undefined) {
     const instance = name === info.name ? err('invalid' as const) : locateUnit(run, name)
-    if (!instance.ok) return fail(run, systemWords[instance.error])
+    if (!instance.ok) return fail(run, errnoText(instance.error))
     if (instance.value.mode === 'masked') return note(run, 'masked', instance.value.path ?? '')
   }
   const failuresBefore = run.failures.length

@@ -16,18 +16,6 @@ export type LintOmission = {
 /** How severe a finding is: the lower, the worse. */
 const severityRank: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, info: 2 }
 
-export type Collector = {
-  /** Adds a finding. Duplicates are ignored. */
-  readonly add: (finding: LintFinding) => void
-  /** Stops linting a file. */
-  readonly abandon: (path: string, why: string) => void
-  /** Whether a file has so many findings that linting it should stop. */
-  readonly isFull: (path: string) => boolean
-  readonly findings: () => readonly LintFinding[]
-  /** Files of which findings were left out, in the order in which they came. */
-  readonly omissions: () => readonly LintOmission[]
-}
-
 type Collected = {
   kept: LintFinding[]
   readonly counts: Record<LintSeverity, number>
@@ -44,7 +32,7 @@ const foundMax = 50_000
 const columnsMax = 2 ** 26
 
 /** @param findingsMax how many findings to keep per file: the most severe, then the earliest */
-export function createCollector(findingsMax: number): Collector {
+export function createCollector(findingsMax: number) {
   const files = new Map<string, Collected>()
   const of = (path: string): Collected =>
     getOrCreate(files, path, () => ({ kept: [], counts: { error: 0, warning: 0, info: 0 }, found: 0, seen: new Map() }))
@@ -55,7 +43,8 @@ export function createCollector(findingsMax: number): Collector {
   }
   const isLimited = Number.isFinite(findingsMax)
   return {
-    add(finding) {
+    /** Adds a finding. Duplicates are ignored. */
+    add(finding: LintFinding): void {
       const file = of(finding.path)
       const { line, column } = finding.range.start
       const places = file.seen.get(finding.id) ?? new Set()
@@ -67,20 +56,19 @@ export function createCollector(findingsMax: number): Collector {
       // Prune in batches: sorting twice the limit occasionally is cheaper than sorting on every finding.
       if (isLimited && file.kept.length >= 2 * findingsMax + 100) prune(file)
     },
-    abandon(path, why) {
-      of(path).why ??= why
-    },
-    isFull(path) {
+    /** Whether a file has so many findings that linting it should stop. */
+    isFull(path: string): boolean {
       const file = files.get(path)
       if (!isLimited || file === undefined || file.found < foundMax) return false
       file.why ??= `it has more than ${foundMax} findings`
       return true
     },
-    findings() {
+    findings(): readonly LintFinding[] {
       for (const file of files.values()) prune(file)
       return [...files.values()].flatMap(({ kept }) => kept)
     },
-    omissions() {
+    /** The files of which findings were left out, in order of their first finding. */
+    omissions(): readonly LintOmission[] {
       for (const file of files.values()) prune(file)
       return [...files].flatMap(([path, { counts, why }]) => {
         const isWhole = counts.error + counts.warning + counts.info === 0 && why === undefined

@@ -15,6 +15,7 @@ import { containsUnit, triggerOf } from './dependency-rules.ts'
 import type { LintContext, RuleFinding, SetFinding } from './finding.ts'
 import {
   dependencyNames,
+  filesOf,
   isOn,
   type LintedFile,
   type LintedUnit,
@@ -30,15 +31,17 @@ import { suggestWord } from './suggest-word.ts'
 /** An assignment in [X-Fleet], and its file. */
 type Requirement = { readonly block: AssignmentBlock; readonly path: string }
 
-/** A unit's [X-Fleet] assignments, including those in drop-ins. They are ignored for units installed on a host. */
-const requirementsIn = ({ main, dropIns }: LintedUnit): readonly Requirement[] =>
-  main === undefined || main.isInstalled
-    ? []
-    : [main, ...dropIns].flatMap(({ source, path }) =>
-        source.blocks.flatMap((block) =>
-          block.kind === 'assignment' && block.section === 'X-Fleet' ? [{ block, path }] : [],
-        ),
-      )
+/** A unit's [X-Fleet] assignments, including those in drop-ins. */
+const requirementsIn = (unit: LintedUnit): readonly Requirement[] =>
+  clusterFilesOf(unit).flatMap(({ source, path }) =>
+    source.blocks.flatMap((block) =>
+      block.kind === 'assignment' && block.section === 'X-Fleet' ? { block, path } : [],
+    ),
+  )
+
+/** The files that would be submitted: none for a unit that is installed on a host, or that has only drop-ins. */
+const clusterFilesOf = (unit: LintedUnit): readonly LintedFile[] =>
+  unit.main?.isInstalled === false ? filesOf(unit) : []
 
 const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] =>
   requirements.flatMap(({ block }) => optionOf(block) ?? [])
@@ -67,14 +70,13 @@ function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
-function* sizes({ main, dropIns, name }: LintedUnit): Iterable<RuleFinding> {
-  if (main === undefined || main.isInstalled) return
-  const files = [main, ...dropIns]
+function* sizes(unit: LintedUnit): Iterable<RuleFinding> {
+  const files = clusterFilesOf(unit)
   // Skip the exact size check for files far below the limit.
   if (files.reduce((sum, { text }) => sum + text.length, 0) < 200_000) return
   const options = files.flatMap(({ source }) => source.blocks.flatMap((block) => optionOf(block) ?? []))
-  for (const { message, remedy } of sizeProblems(name, renderOptions(options))) {
-    yield { id: 'UF016', range: startOfFile, path: main.path, message, remedy }
+  for (const { message, remedy } of sizeProblems(unit.name, renderOptions(options))) {
+    yield { id: 'UF016', range: startOfFile, message, remedy }
   }
 }
 
@@ -117,7 +119,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
   const isPinned = requirementsIn(unit).some(({ block }) =>
     /MachineID|MachineMetadata|MachineBootID|MachineOf/.test(block.key),
   )
-  if (isPinned || unit.main === undefined || unit.main.isInstalled) return
+  if (isPinned || clusterFilesOf(unit).length === 0) return
   const section = typeSectionOf(unit.type)
   for (const { block, section: within, key, value, path } of unit.assignments) {
     const isNeeded =

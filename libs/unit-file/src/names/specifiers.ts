@@ -101,17 +101,12 @@ export function expandInstallSpecifiers(
   )
 }
 
-type Value = Result<string, { readonly kind: keyof typeof noValueMessages }> | typeof unknown
+type Value = Result<string, { readonly kind: EscapeError['kind'] | 'no-file' }> | typeof unknown
 const unknown = 'unknown-specifier'
 
-/** The errno texts for a specifier without a value. */
-const noValueMessages = {
-  'bad-escape': 'Invalid argument',
-  'not-normalized': 'Invalid argument',
-  empty: 'Invalid argument',
-  hashed: 'File name too long',
-  'no-file': 'No such file or directory',
-} as const satisfies Readonly<Record<EscapeError['kind'] | 'no-file', string>>
+/** The errno text for a specifier without a value. */
+const noValueMessage = (kind: string): string =>
+  ({ hashed: 'File name too long', 'no-file': 'No such file or directory' })[kind] ?? 'Invalid argument'
 
 function expand(
   unitName: string,
@@ -129,7 +124,7 @@ function expand(
     rest = at + 2
     const value = specifier === '%' ? ok('%') : valueFor(specifier, unit.value)
     if (value !== unknown) {
-      if (!value.ok) return err({ kind: 'no-value', specifier, message: noValueMessages[value.error.kind] })
+      if (!value.ok) return err({ kind: 'no-value', specifier, message: noValueMessage(value.error.kind) })
       expanded += value.value
     } else if (/[A-Za-z0-9]/.test(specifier)) {
       return err({ kind: unknown, specifier, message: 'Invalid slot' })
@@ -139,35 +134,20 @@ function expand(
 }
 
 function lookUp(specifier: string, unit: UnitNameParts, context: SpecifierContext): Value {
-  switch (specifier) {
-    case 'I':
-      return unescapeName(unit.instance)
-    case 'P':
-      return unescapeName(unit.prefix)
-    case 'J':
-      return unescapeName(lastComponent(unit))
-    case 'f':
-      return unit.kind === 'instance' ? unescapePath(unit.instance) : pathOfUnitName(unit)
-    case 'y':
-    case 'Y': {
-      const path = context.fragmentPath
-      if (path === undefined) return err({ kind: 'no-file' })
-      return ok(specifier === 'y' ? path : parentPath(path))
-    }
-    default: {
-      const value = values[specifier]
-      return value === undefined ? unknown : ok(value(context, unit))
-    }
-  }
+  const value = values[specifier]?.(context, unit)
+  return typeof value === 'string' ? ok(value) : (value ?? unknown)
 }
 
 const shortHostName = ({ hostName }: SpecifierContext): string => hostName.replace(/\..*/s, '')
 
-/**
- * The specifiers that always have a value. `%c`, `%r` and `%R` are deprecated and useless, but systemd still accepts
- * them.
- */
-const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitNameParts) => string>> = {
+/** The value of each specifier. `%c`, `%r` and `%R` are deprecated and useless, but systemd still accepts them. */
+const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitNameParts) => string | Value>> = {
+  I: (_machine, unit) => unescapeName(unit.instance),
+  P: (_machine, unit) => unescapeName(unit.prefix),
+  J: (_machine, unit) => unescapeName(lastComponent(unit)),
+  f: (_machine, unit) => (unit.kind === 'instance' ? unescapePath(unit.instance) : pathOfUnitName(unit)),
+  y: ({ fragmentPath }) => fragmentPath ?? err({ kind: 'no-file' }),
+  Y: ({ fragmentPath }) => (fragmentPath === undefined ? err({ kind: 'no-file' }) : parentPath(fragmentPath)),
   n: (_machine, unit) => unit.name,
   N: (_machine, unit) => unit.stem,
   p: (_machine, unit) => unit.prefix,

@@ -54,11 +54,9 @@ export const instantiableTypes = wordSet('service socket target timer path')
 
 /** The parts of a valid unit name, or the first rule that it breaks. */
 export function parseUnitName(input: string): Result<UnitNameParts, UnitNameError> {
-  const error = unitNameError(input)
-  if (error !== undefined) return err(error)
   const dot = input.lastIndexOf('.')
   const type = unitTypes.find((known) => known === input.slice(dot + 1))
-  if (!isUnitName(input) || type === undefined) return err(unknownType(input))
+  if (type === undefined || !isUnitName(input)) return err(unitNameError(input) ?? unknownType(input))
   const stem = input.slice(0, dot)
   const at = stem.indexOf('@')
   if (at === -1) return ok({ name: input, kind: 'plain', type, stem, prefix: stem, instance: '' })
@@ -216,6 +214,6 @@ export const withInstanceOf = (template: string, name: string): string =>
 
 /** The template of an instance's or a template's name. */
 export function templateOf(name: string): UnitName | undefined {
-  const parts = parseUnitName(name)
-  return parts.ok ? templateName(parts.value) : undefined
+  const parts = unitNameParts(name)
+  return parts && templateName(parts)
 }

@@ -73,33 +73,25 @@ export function parseUnitFile(text: string | Uint8Array): UnitFile {
     const first = lines[index]
     if (first === undefined) break
     const kind = lineKind(first.text)
-    if (kind === 'overlong') {
-      blocks.push({ kind, lines: [first], line: index + 1 })
-      index += 1
-      continue
-    }
     if (kind !== 'content') {
-      const next = runEnd(lines, index + 1, kind)
+      const next = kind === 'overlong' ? index + 1 : runEnd(lines, index + 1, kind)
       blocks.push({ kind, lines: lines.slice(index, next), line: index + 1 })
       index = next
       continue
     }
-    if (isWhole(first.text)) {
-      const block = classify({ text: first.text, lastLine: index + 1 }, [first], index + 1, section)
-      if (block.kind === 'header') section = block.name
-      blocks.push(block)
-      index += 1
-      continue
+    let block: UnitFileBlock
+    if (isWhole(first.text)) block = classify({ text: first.text, lastLine: index + 1 }, [first], index + 1, section)
+    else {
+      const joined = joinLines(lines, index, markSeen)
+      markSeen = joined.markSeen
+      const of = lines.slice(index, index + joined.count)
+      block = joined.overlong
+        ? { kind: 'overlong', lines: of, line: index + 1 }
+        : classify(joined, of, index + 1, section)
     }
-    const joined = joinLines(lines, index, markSeen)
-    markSeen = joined.markSeen
-    const of = lines.slice(index, index + joined.count)
-    const block: UnitFileBlock = joined.overlong
-      ? { kind: 'overlong', lines: of, line: index + 1 }
-      : classify(joined, of, index + 1, section)
     if (block.kind === 'header') section = block.name
     blocks.push(block)
-    index += joined.count
+    index += block.lines.length
   }
   return { blocks }
 }

@@ -78,100 +78,25 @@ export function parseEnvironmentFile(file: string | Uint8Array): EnvironmentFile
   return { environment, invalid }
 }
 
-type State =
-  | 'before-key'
-  | 'key'
-  | 'before-value'
-  | 'value'
-  | 'value-escape'
-  | 'single-quotes'
-  | 'double-quotes'
-  | 'double-quotes-escape'
-  | 'comment'
-  | 'comment-escape'
+// The grammar of an environment file. A quote that is still open at the end of the file counts as closed.
+/** The rest of a line, which a backslash continues. */
+const restOfLine = String.raw`(?:[^\\\r\n]+|\\.?)*`
+const quotedPart = String.raw`[ \t]*(?:'([^']*)'?|"((?:[^"\\]+|\\.?)*)"?)`
+/** A comment, or a key with an optional value: any number of quoted parts, then an unquoted one. */
+const environmentLine = new RegExp(
+  String.raw`[#;]${restOfLine}|(?<key>[^ \t\r\n][^=\r\n]*)(?:=(?<quoted>(?:${quotedPart})*)[ \t]*(?<plain>${restOfLine}))?`,
+  'gs',
+)
 
 function* readAssignments(text: string): Generator<readonly [key: string, value: string]> {
-  let state: State = 'before-key'
-  let key = ''
-  let value = ''
-  /** Length of the value up to which trailing blanks are not cut. */
-  let kept = 0
-  for (const character of text) {
-    const isEnd = character === '\n' || character === '\r'
-    const isSpace = isEnd || character === ' ' || character === '\t'
-    switch (state) {
-      case 'before-key':
-        if (character === '#' || character === ';') state = 'comment'
-        else if (!isSpace) {
-          key = character
-          state = 'key'
-        }
-        break
-      case 'key':
-        if (isEnd) state = 'before-key'
-        else if (character === '=') {
-          value = ''
-          kept = 0
-          state = 'before-value'
-        } else key += character
-        break
-      case 'before-value':
-        if (isEnd) {
-          yield [stripText(key), value]
-          state = 'before-key'
-        } else if (character === "'") state = 'single-quotes'
-        else if (character === '"') state = 'double-quotes'
-        else if (character === '\\') state = 'value-escape'
-        else if (!isSpace) {
-          value += character
-          kept = value.length
-          state = 'value'
-        }
-        break
-      case 'value':
-        if (isEnd) {
-          yield [stripText(key), value.slice(0, kept)]
-          state = 'before-key'
-        } else if (character === '\\') {
-          kept = value.length
-          state = 'value-escape'
-        } else {
-          value += character
-          if (!isSpace) kept = value.length
-        }
-        break
-      case 'value-escape':
-        if (!isEnd) value += character
-        kept = value.length
-        state = 'value'
-        break
-      case 'single-quotes':
-        if (character === "'") state = 'before-value'
-        else value += character
-        break
-      case 'double-quotes':
-        if (character === '"') state = 'before-value'
-        else if (character === '\\') state = 'double-quotes-escape'
-        else value += character
-        break
-      case 'double-quotes-escape':
-        if ('"\\`$'.includes(character)) value += character
-        else if (character !== '\n') value += `\\${character}`
-        state = 'double-quotes'
-        break
-      case 'comment':
-        if (character === '\\') state = 'comment-escape'
-        else if (isEnd) state = 'before-key'
-        break
-      case 'comment-escape':
-        state = 'comment'
-        break
-      default:
-        state satisfies never
-    }
-  }
-  if (state === 'value') yield [stripText(key), value.slice(0, kept)]
-  else if (state !== 'before-key' && state !== 'key' && state !== 'comment' && state !== 'comment-escape') {
-    yield [stripText(key), value]
+  for (const { groups: { key, quoted, plain = '' } = {} } of text.matchAll(environmentLine)) {
+    if (key === undefined || quoted === undefined) continue
+    const start = quoted.replace(new RegExp(quotedPart, 'gs'), (_, single, double) => single ?? unescapeQuoted(double))
+    // Unescaped blanks at the end are cut, and an escaped line break is dropped.
+    const end = plain.replace(/\\(?:[\r\n]|(.?))|(?<![ \t])[ \t]+$|(?<=\\[ \t])[ \t]+$/gs, '$1')
+    yield [stripText(key), start + end]
   }
 }
+
+/** Between double quotes, a backslash escapes only a line feed and the characters that are special to a shell. */
+const unescapeQuoted = (text: string): string => text.replace(/\\(?:(["\\`$])|\n|$)/g, '$1')
