@@ -7,7 +7,6 @@ const needsEscape = /[^ !#-%'-;=?-[\]-\x7f]/
 export const isPlainGoJson = (bytes: ByteString): boolean => !needsEscape.test(bytes)
 
 const replacement = '\\ufffd'
-const hexDigits = '0123456789abcdef'
 
 /** A reusable output buffer. Concatenating per character would build a rope that costs more memory than its text. */
 const piece = new Uint8Array(24 * 1024)
@@ -44,23 +43,9 @@ function lineEndAt(bytes: ByteString, at: number): string | undefined {
   return last === 0xa8 ? '\\u2028' : last === 0xa9 ? '\\u2029' : undefined
 }
 
+/** JSON's own escapes, except that Go writes `\b`, `\f` and the characters that are special in HTML as `\u00XX`. */
 const asciiEscapes: readonly (string | undefined)[] = Array.from({ length: 0x80 }, (_, byte) => {
-  switch (String.fromCharCode(byte)) {
-    case '"':
-      return '\\"'
-    case '\\':
-      return '\\\\'
-    case '\n':
-      return '\\n'
-    case '\r':
-      return '\\r'
-    case '\t':
-      return '\\t'
-    case '<':
-    case '>':
-    case '&':
-      return `\\u00${hexDigits[byte >> 4]}${hexDigits[byte & 15]}`
-    default:
-      return byte < 0x20 ? `\\u00${hexDigits[byte >> 4]}${hexDigits[byte & 15]}` : undefined
-  }
+  const character = String.fromCharCode(byte)
+  if ('"\\\n\r\t'.includes(character)) return JSON.stringify(character).slice(1, -1)
+  return byte < 0x20 || '<>&'.includes(character) ? `\\u${byte.toString(16).padStart(4, '0')}` : undefined
 })

@@ -3,7 +3,7 @@
  * leaves a field unchanged, and the last duplicate wins. Input and output are byte strings. Sources:
  * docs/rules/etcd-v2.md §3.1, §4.3.
  */
-import { type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
+import { type ByteString, byteStringOf, err, map, ok, type Result, textOf } from '@cluster/prelude'
 import { goQuoteBytes } from './quote.ts'
 
 /** A JSON value with everything that decoding into a Go struct looks at: all fields, in order. */
@@ -58,6 +58,8 @@ type Frame =
 const blanks = /[ \t\r\n]*/y
 const digits = /\d*/y
 const plainText = /[^"\\\x00-\x1f]*/y
+/** A `\u` escape from its `u` on, as far as it is valid. A surrogate pair is taken together, to become one character. */
+const unicodeEscape = /u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{0,2}|u[\da-fA-F]{0,4}/y
 
 class Scanner {
   readonly #text: ByteString
@@ -83,6 +85,13 @@ class Scanner {
     const found = pattern.exec(this.#text)?.[0] ?? ''
     this.#at += found.length
     return found
+  }
+
+  /** Consumes the current character if it is one of `characters`. */
+  #accept(characters: string): boolean {
+    const isHere = !this.isAtEnd && characters.includes(this.#text.charAt(this.#at))
+    if (isHere) this.#at += 1
+    return isHere
   }
 
   /** Go's error for the current character, between tokens or in a string. */
@@ -125,22 +134,13 @@ class Scanner {
         if (open.length >= this.#depthMax) return err('exceeded max depth')
         this.#at += 1
         this.skipSpace()
-        if (this.#text.charAt(this.#at) === (character === '{' ? '}' : ']')) {
-          this.#at += 1
-          return ok(character === '{' ? { kind: 'object', fields: [] } : { kind: 'array', items: [] })
-        }
-        if (character === '[') open.push({ kind: 'array', items: [] })
-        else {
-          const key = this.#key()
-          if (!key.ok) return key
-          open.push({ kind: 'object', fields: [], key: key.value })
-        }
-        return ok(undefined)
+        const frame: Frame = character === '[' ? { kind: 'array', items: [] } : { kind: 'object', fields: [], key: '' }
+        if (this.#accept(character === '[' ? ']' : '}')) return ok(closed(frame))
+        open.push(frame)
+        return this.#key(frame)
       }
-      case '"': {
-        const text = this.#string()
-        return text.ok ? ok({ kind: 'string', value: text.value }) : text
-      }
+      case '"':
+        return map(this.#string(), (value) => ({ kind: 'string', value }))
       case 't':
         return this.#literal('true', { kind: 'bool', value: true })
       case 'f':
@@ -157,57 +157,42 @@ class Scanner {
     if (frame.kind === 'array') frame.items.push(value)
     else frame.fields.push([frame.key, value])
     this.skipSpace()
-    const character = this.#text.charAt(this.#at)
-    if (character === (frame.kind === 'array' ? ']' : '}')) {
-      this.#at += 1
-      return ok(true)
-    }
-    if (character !== ',') {
+    if (this.#accept(frame.kind === 'array' ? ']' : '}')) return ok(true)
+    if (!this.#accept(',')) {
       return err(this.unexpected(frame.kind === 'array' ? 'after array element' : 'after object key:value pair'))
     }
-    this.#at += 1
-    if (frame.kind === 'array') return ok(false)
-    this.skipSpace()
-    const key = this.#key()
-    if (!key.ok) return key
-    frame.key = key.value
-    return ok(false)
+    return map(this.#key(frame), () => false)
   }
 
-  #key(): Result<ByteString, ByteString> {
+  /** For an object, reads the key of its next value into the frame. */
+  #key(frame: Frame): Result<undefined, ByteString> {
+    if (frame.kind === 'array') return ok(undefined)
+    this.skipSpace()
     if (this.#text.charAt(this.#at) !== '"') return err(this.unexpected('looking for beginning of object key string'))
     const key = this.#string()
     if (!key.ok) return key
+    frame.key = key.value
     this.skipSpace()
-    if (this.#text.charAt(this.#at) !== ':') return err(this.unexpected('after object key'))
-    this.#at += 1
-    return key
+    return this.#accept(':') ? ok(undefined) : err(this.unexpected('after object key'))
   }
 
   #literal(word: string, value: GoJson): Result<GoJson, ByteString> {
     for (const expected of word) {
-      if (this.#text.charAt(this.#at) !== expected) {
-        return err(this.#unexpectedInToken(`in literal ${word} (expecting ${quoteCharacter(expected)})`))
-      }
-      this.#at += 1
+      if (this.#accept(expected)) continue
+      return err(this.#unexpectedInToken(`in literal ${word} (expecting ${quoteCharacter(expected)})`))
     }
     return ok(value)
   }
 
   #number(): Result<GoJson, ByteString> {
     const from = this.#at
-    const take = (characters: string): boolean => {
-      const isHere = !this.isAtEnd && characters.includes(this.#text.charAt(this.#at))
-      if (isHere) this.#at += 1
-      return isHere
-    }
-    take('-')
-    if (!take('0') && this.#take(digits) === '') return err(this.#unexpectedInToken('in numeric literal'))
-    if (take('.') && this.#take(digits) === '') {
+    this.#accept('-')
+    if (!this.#accept('0') && this.#take(digits) === '') return err(this.#unexpectedInToken('in numeric literal'))
+    if (this.#accept('.') && this.#take(digits) === '') {
       return err(this.#unexpectedInToken('after decimal point in numeric literal'))
     }
-    if (take('eE')) {
-      take('+-')
+    if (this.#accept('eE')) {
+      this.#accept('+-')
       if (this.#take(digits) === '') return err(this.#unexpectedInToken('in exponent of numeric literal'))
     }
     return ok({ kind: 'number', value: Number(this.#text.slice(from, this.#at)) })
@@ -218,18 +203,13 @@ class Scanner {
     let text = ''
     for (;;) {
       text += this.#take(plainText)
-      const character = this.#text.charAt(this.#at)
-      if (character === '"') {
-        this.#at += 1
-        return ok(byteStringOf(textOf(text)))
-      }
-      if (character !== '\\') return err(this.unexpected('in string literal'))
-      this.#at += 1
+      if (this.#accept('"')) return ok(byteStringOf(textOf(text)))
+      if (!this.#accept('\\')) return err(this.unexpected('in string literal'))
       const letter = this.#text.charAt(this.#at)
       if (letter === 'u') {
-        const unicode = this.#unicodeEscape()
-        if (!unicode.ok) return unicode
-        text += unicode.value
+        const escaped = this.#take(unicodeEscape)
+        if (!/u.{4}$/.test(escaped)) return err(this.#unexpectedInToken('in \\u hexadecimal character escape'))
+        text += byteStringOf(JSON.parse(`"\\${escaped}"`))
         continue
       }
       const plain = escapes.get(letter)
@@ -237,35 +217,6 @@ class Scanner {
       text += plain
       this.#at += 1
     }
-  }
-
-  /** Parses a `\u` escape from its `u`. A surrogate pair becomes one character, a lone surrogate U+FFFD. */
-  #unicodeEscape(): Result<ByteString, ByteString> {
-    const first = this.#hex4()
-    if (!first.ok) return first
-    let units = String.fromCharCode(first.value)
-    if (
-      first.value >= 0xd800 &&
-      first.value < 0xdc00 &&
-      /^\\u[dD][c-fC-F]/.test(this.#text.slice(this.#at, this.#at + 4))
-    ) {
-      this.#at += 1
-      const second = this.#hex4()
-      if (!second.ok) return second
-      units += String.fromCharCode(second.value)
-    }
-    return ok(byteStringOf(units))
-  }
-
-  #hex4(): Result<number, ByteString> {
-    this.#at += 1
-    const from = this.#at
-    for (; this.#at < from + 4; this.#at += 1) {
-      if (!/^[0-9a-fA-F]$/.test(this.#text.charAt(this.#at))) {
-        return err(this.#unexpectedInToken('in \\u hexadecimal character escape'))
-      }
-    }
-    return ok(Number.parseInt(this.#text.slice(from, this.#at), 16))
   }
 }
 
