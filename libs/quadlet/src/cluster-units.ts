@@ -2,10 +2,10 @@
  * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
-import { hasFleetUnitType, hashOptions, matchGlob, type UnitOption } from '@cluster/unit-file'
+import { hasFleetUnitType, hashOptions, matchGlob, optionsOfText, type UnitOption } from '@cluster/unit-file'
 import { filesService, type LocalFile } from './files-unit.ts'
-import { type ClusterUnits, folderKey, optionsOf, problemsInCluster, settingOf } from './in-cluster.ts'
-import type { QuadletProblem } from './problem.ts'
+import { type ClusterUnits, folderKey, problemsInCluster, settingOf } from './in-cluster.ts'
+import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
 export type QuadletSet = {
@@ -46,6 +46,7 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
   ]
   const services = inDependencyOrder(all, set.only)
   const twice = units.filter((unit) => translated.services.some(({ name }) => unit.path === name))
+  const sameName = 'a Quadlet file makes a unit of the same name'
   const paths = new Set([...services.map(({ path }) => path), ...(set.only === undefined ? [] : [set.only])])
   const isMeant = (path: string): boolean =>
     set.only === undefined || paths.has(path) || paths.has(path.replace(/\.d\/[^/]*$/, ''))
@@ -54,12 +55,7 @@ export function draftQuadlet(set: QuadletSet): QuadletDraft {
     services,
     problems: [
       ...translated.problems.map((problem) => ({ ...problem, path: fromFolder(problem.path) })),
-      ...twice.map(
-        ({ path }): QuadletProblem => ({
-          ...{ severity: 'error', kind: 'duplicate-service', path, line: 1 },
-          ...{ message: 'a Quadlet file makes a unit of the same name', remedy: 'rename one of the two files' },
-        }),
-      ),
+      ...twice.map(({ path }) => fileError('duplicate-service', path, 1, sameName, 'rename one of the two files')),
       ...set.files.flatMap(outsideOf),
     ].filter(({ path }) => isMeant(path)),
     beside: [...new Set(services.flatMap((service) => localPathsOf(service, place)))].sort(),
@@ -71,18 +67,18 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
   const byName = new Map(all.map((service) => [service.name, service]))
   const ordered = new Set<QuadletService>()
   const entered = new Set<string>()
-  const visit = ({ name }: { readonly name: string }): void => {
+  const visit = (name: string): void => {
     const service = byName.get(name)
     if (service === undefined || entered.has(name)) return
     entered.add(name)
-    for (const needed of [...service.needs].sort()) visit({ name: needed })
+    for (const needed of [...service.needs].sort()) visit(needed)
     ordered.add(service)
   }
-  for (const service of all) if (only === undefined || service.path === only) visit(service)
+  for (const service of all) if (only === undefined || service.path === only) visit(service.name)
   // The set grows while it is walked.
   for (const { text } of ordered) {
-    const starts = optionsOf(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
-    for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit({ name })
+    const starts = optionsOfText(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
+    for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit(name)
   }
   return [...ordered]
 }
@@ -103,9 +99,7 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
       /^\s*(?:Volume|EnvironmentFile|Yaml|ConfigMap)\s*=\s*"?(\.\.(?:\/[^\s:"]*)?)(?:[\s:"]|$)/.exec(line) ?? []
     const message = `${named} lies outside the folder, and does not come along`
     const remedy = 'put it into the folder, or name a path of the machine'
-    return named === undefined
-      ? []
-      : [{ severity: 'error', kind: 'missing-file', path, line: index + 1, message, remedy }]
+    return named === undefined ? [] : [fileError('missing-file', path, index + 1, message, remedy)]
   })
 
 /**
@@ -153,7 +147,7 @@ function withFiles(
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
   const writer = { name, text: `[Unit]\nDescription=Files of ${set.name}\n\n${filesService(placeOf(set), found)}` }
   // The hash changes the unit's text when the files change, so `start --replace` restarts it and waits for it.
-  const version = `X-Files=${hashOptions(optionsOf(writer.text))}`
+  const version = `X-Files=${hashOptions(optionsOfText(writer.text))}`
   const users = new Set<string>()
   const units = services.map((service) => {
     // A container also restarts when the files that its image is built from change.
@@ -172,7 +166,7 @@ function colocate(
   only: string | undefined,
   cluster: ClusterUnits,
 ): readonly QuadletUnit[] {
-  const members = units.map((unit) => ({ unit, own: fleetLines(optionsOf(unit.text)) }))
+  const members = units.map((unit) => ({ unit, own: fleetLines(optionsOfText(unit.text)) }))
   const names = units.map(({ name }) => name)
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
@@ -187,11 +181,8 @@ function colocate(
   return members.map(({ unit, own }) => {
     const anew = unit.name === leader || ofAll.includes('Global=true') ? ofAll : [`MachineOf=${asPeer(leader)}`]
     const wanted = shared.includes(unit) ? fleetLines(cluster.get(unit.name)) : anew
-    return withLines(
-      unit,
-      'X-Fleet',
-      wanted.filter((line) => !own.includes(line)),
-    )
+    const missing = wanted.filter((line) => !own.includes(line))
+    return withLines(unit, 'X-Fleet', missing)
   })
 }
 
@@ -203,14 +194,7 @@ function problemOf({ files }: QuadletSet, named: string, message: string, remedy
   const [part = named] = named.split('/')
   const file = files.find(({ text }) => text.includes(part))
   const line = (file?.text ?? '').split('\n').findIndex((each) => each.includes(part)) + 1
-  return {
-    severity: 'error',
-    kind: 'missing-file',
-    path: file?.path ?? named,
-    line: Math.max(1, line),
-    message,
-    remedy,
-  }
+  return fileError('missing-file', file?.path ?? named, Math.max(1, line), message, remedy)
 }
 
 const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: readonly string[]): QuadletUnit => ({

@@ -5,7 +5,6 @@ import { argumentsOf, logOptions, podmanArgs, type Row, row, rows, unitType, use
 import {
   add,
   addDefault,
-  args,
   hasKey,
   isTrue,
   lastArgs,
@@ -23,11 +22,7 @@ import {
 /** In the order of podman's arguments. */
 const table: readonly Row[] = [
   ...logOptions,
-  {
-    keys: ['CgroupsMode'],
-    words: (unit) =>
-      lastValue(unit, 'CgroupsMode') === '' ? ['--cgroups=split'] : ['--cgroups', lastValue(unit, 'CgroupsMode')],
-  },
+  { keys: ['CgroupsMode'], words: cgroupsMode },
   row('text', 'Entrypoint', '--entrypoint='),
   ...rows(
     'one',
@@ -46,8 +41,8 @@ const table: readonly Row[] = [
   row('one', 'AppArmor', '--security-opt apparmor='),
   { keys: ['AddDevice'], words: devices },
   row('one', 'SeccompProfile', '--security-opt seccomp='),
-  { keys: ['DropCapability'], words: (unit) => capabilities(unit, 'DropCapability', '--cap-drop') },
-  { keys: ['AddCapability'], words: (unit) => capabilities(unit, 'AddCapability', '--cap-add') },
+  row('words', 'DropCapability', '--cap-drop', (_unit, name) => name.toLowerCase()),
+  row('words', 'AddCapability', '--cap-add', (_unit, name) => name.toLowerCase()),
   row('words', 'Sysctl', '--sysctl'),
   row('yes', 'ReadOnly', '--read-only'),
   {
@@ -64,12 +59,9 @@ const table: readonly Row[] = [
   ...rows('pairs', 'Annotation Environment:--env Label'),
   row('args', 'Mask', '--security-opt mask='),
   row('args', 'Unmask', '--security-opt unmask='),
-  {
-    keys: ['EnvironmentFile'],
-    words: (unit) => args(unit, 'EnvironmentFile').flatMap((path) => ['--env-file', absolutePath(unit, path)]),
-  },
+  row('args', 'EnvironmentFile', '--env-file', absolutePath),
   row('args', 'Secret', '--secret'),
-  { keys: ['Mount'], words: (unit) => args(unit, 'Mount').flatMap((value) => ['--mount', mount(unit, value)]) },
+  row('args', 'Mount', '--mount', mount),
   ...rows(
     'one',
     'HealthCmd HealthInterval HealthOnFailure HealthLogDestination HealthMaxLogCount HealthMaxLogSize HealthRetries HealthStartPeriod HealthTimeout HealthStartupCmd HealthStartupInterval HealthStartupRetries HealthStartupSuccess HealthStartupTimeout',
@@ -108,30 +100,24 @@ function write(unit: Unit): void {
 function imageOrRootfs(unit: Unit): readonly string[] {
   const rootfs = lastValue(unit, 'Rootfs')
   const name = image(unit)
-  if (lastValue(unit, 'Image') === '' && rootfs === '')
-    refuse(
-      unit,
-      'missing-key',
-      'Image',
-      '[Container] has no Image=',
-      'add the image, such as Image=docker.io/library/nginx',
-    )
-  if (lastValue(unit, 'Image') !== '' && rootfs !== '')
-    refuse(unit, 'conflicting-keys', 'Rootfs', 'Image= and Rootfs= exclude each other', 'keep one of them')
+  const hasImage = lastValue(unit, 'Image') !== ''
+  if (!hasImage && rootfs === '') {
+    const remedy = 'add the image, such as Image=docker.io/library/nginx'
+    refuse(unit, 'missing-key', 'Image', '[Container] has no Image=', remedy)
+  }
+  if (hasImage && rootfs !== '') refuseBoth(unit, 'Image', 'Rootfs')
   return rootfs === '' ? [name] : ['--rootfs', rootfs]
 }
+
+const refuseBoth = (unit: Unit, one: string, other: string): void =>
+  refuse(unit, 'conflicting-keys', other, `${one}= and ${other}= exclude each other`, 'keep one of them')
 
 /** Refuses a `KillMode=` that would leave the container's processes behind. */
 export function checkKillMode(unit: Unit): void {
   const mode = serviceValue(unit, 'KillMode')
-  if (!['', 'mixed', 'control-group'].includes(mode))
-    refuse(
-      unit,
-      'bad-value',
-      'KillMode',
-      `KillMode=${mode} leaves containers behind`,
-      'write KillMode=mixed, or remove it',
-    )
+  if (['', 'mixed', 'control-group'].includes(mode)) return
+  const message = `KillMode=${mode} leaves containers behind`
+  refuse(unit, 'bad-value', 'KillMode', message, 'write KillMode=mixed, or remove it')
 }
 
 export function addNotifyType(unit: Unit): void {
@@ -146,16 +132,14 @@ export function addNotifyType(unit: Unit): void {
 function addReload(unit: Unit, name: string): void {
   const command = lastArgs(unit, 'ReloadCmd')
   const signal = lastValue(unit, 'ReloadSignal')
-  if (command.length > 0 && signal !== '')
-    refuse(
-      unit,
-      'conflicting-keys',
-      'ReloadSignal',
-      'ReloadCmd= and ReloadSignal= exclude each other',
-      'keep one of them',
-    )
+  if (command.length > 0 && signal !== '') refuseBoth(unit, 'ReloadCmd', 'ReloadSignal')
   if (command.length > 0) add(unit, 'Service', 'ExecReload', podman(unit, ['exec', name, ...command]))
   else if (signal !== '') add(unit, 'Service', 'ExecReload', podman(unit, ['kill', '--signal', signal, name]))
+}
+
+function cgroupsMode(unit: Unit): readonly string[] {
+  const mode = lastValue(unit, 'CgroupsMode')
+  return mode === '' ? ['--cgroups=split'] : ['--cgroups', mode]
 }
 
 function notify(unit: Unit): readonly string[] {
@@ -176,19 +160,12 @@ function devices(unit: Unit): readonly string[] {
     if (!device.startsWith('-')) return ['--device', device]
     const [path = ''] = device.slice(1).split(':', 1)
     if (unit.options.hasDevice?.(path) === true) return ['--device', device.slice(1)]
-    warn(
-      unit,
-      'left-out-device',
-      'AddDevice',
-      `${path} is left out: whether a machine has it is not known here`,
-      `write AddDevice=${device.slice(1)} and choose machines that have it`,
-    )
+    const message = `${path} is left out: whether a machine has it is not known here`
+    const remedy = `write AddDevice=${device.slice(1)} and choose machines that have it`
+    warn(unit, 'left-out-device', 'AddDevice', message, remedy)
     return []
   })
 }
-
-const capabilities = (unit: Unit, key: string, flag: string): readonly string[] =>
-  words(unit, key).flatMap((name) => [flag, name.toLowerCase()])
 
 function user(unit: Unit): readonly string[] {
   const [name, group] = [lastValue(unit, 'User'), lastValue(unit, 'Group')]

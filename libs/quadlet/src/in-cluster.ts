@@ -1,15 +1,10 @@
 /** Compares new Quadlet services with the units that the cluster already has. */
-import { readOptions, type UnitOption } from '@cluster/unit-file'
-import type { QuadletProblem } from './problem.ts'
+import { optionsOfText, type UnitOption } from '@cluster/unit-file'
+import { fileError, type QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'
 
 /** The options of the units of a cluster, by name. */
 export type ClusterUnits = ReadonlyMap<string, readonly UnitOption[]>
-
-export function optionsOf(text: string): readonly UnitOption[] {
-  const options = readOptions(text)
-  return options.ok ? options.value : []
-}
 
 export const settingOf = (options: readonly UnitOption[] | undefined, key: string): string | undefined =>
   options?.findLast(({ name }) => name === key)?.value
@@ -40,9 +35,11 @@ export function problemsInCluster(
     if (owner !== undefined && owner !== folder) {
       const message = `the name ${name} is taken by the folder ${owner}/`
       const remedy = `rename the file; if it is the one of that folder, call it ${owner}/${path}`
-      return [{ severity: 'error', kind: 'duplicate-service', path, line: 1, message, remedy }]
+      return [fileError('duplicate-service', path, 1, message, remedy)]
     }
-    const [before, now = ''] = [cluster.get(name), optionsOf(text)].map((options) => settingOf(options, 'ExecStart'))
+    const [before, now = ''] = [cluster.get(name), optionsOfText(text)].map((options) =>
+      settingOf(options, 'ExecStart'),
+    )
     const [, thing, called] = / (volume|network) create (?:.* )?(\S+)$/.exec(now) ?? []
     if (thing === undefined || before === now || before?.endsWith(` ${called}`) !== true) return []
     const message = `the ${thing} has changed, but a machine that has made it keeps it as it is`

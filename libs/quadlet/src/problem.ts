@@ -47,3 +47,8 @@ export type QuadletProblem = {
   | { readonly severity: 'error'; readonly kind: QuadletErrorKind }
   | { readonly severity: 'warning'; readonly kind: QuadletWarning }
 )
+
+/** Builds the error for a line of a file. */
+export function fileError(kind: QuadletErrorKind, path: string, line: number, message: string, remedy: string) {
+  return { severity: 'error', kind, path, line, message, remedy } as const
+}

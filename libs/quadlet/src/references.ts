@@ -86,14 +86,10 @@ function network(unit: Unit, line: Line): readonly string[] {
     refuse(unit, 'bad-value', line, `the network of ${name} takes no options`, `write Network=${name}`)
   // In another service `%N` would expand to that service's name, so expand it here.
   const container = found.type.resource(found).replaceAll('%N', serviceName(found).slice(0, -'.service'.length))
-  if (container.includes('%'))
-    refuse(
-      unit,
-      'bad-value',
-      line,
-      `the container of ${name} has a name with specifiers, which mean something else here`,
-      `give ${name} a ContainerName= without %`,
-    )
+  if (container.includes('%')) {
+    const message = `the container of ${name} has a name with specifiers, which mean something else here`
+    refuse(unit, 'bad-value', line, message, `give ${name} a ContainerName= without %`)
+  }
   return ['--network', `container:${container}`]
 }
 
@@ -106,13 +102,8 @@ export function image(unit: Unit, key = 'Image'): string {
   }
   const [registry = '', ...path] = name.split('/', 2)
   const isWhole = path.length > 0 ? /[.:]|^localhost$/.test(registry) : /^sha256:|^[\da-f]{64}$/.test(name)
-  if (name !== '' && !isWhole)
-    warn(
-      unit,
-      'short-image-name',
-      key,
-      `${name} names no registry, so machines may pull different images`,
-      `write the whole name, such as docker.io/${name.includes('/') ? '' : 'library/'}${name}`,
-    )
+  if (name === '' || isWhole) return name
+  const remedy = `write the whole name, such as docker.io/${name.includes('/') ? '' : 'library/'}${name}`
+  warn(unit, 'short-image-name', key, `${name} names no registry, so machines may pull different images`, remedy)
   return name
 }

@@ -18,16 +18,16 @@ export type Row = { readonly keys: readonly string[]; readonly words: (unit: Uni
 /** How a key is read (docs/rules/quadlet.md §3). `text` may be empty; `if-yes` produces no argument for false. */
 type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' | 'if-yes'
 
-const readers: Readonly<Record<ValueKind, (unit: Unit, key: string, flag: string) => readonly string[]>> = {
-  one: (unit, key, flag) => (lastValue(unit, key) === '' ? [] : option(flag, lastValue(unit, key))),
-  text: (unit, key, flag) => (hasKey(unit, key) ? option(flag, lastValue(unit, key)) : []),
-  lines: (unit, key, flag) => lines(unit.own, key).flatMap(({ value }) => option(flag, value)),
-  words: (unit, key, flag) => words(unit, key).flatMap((value) => option(flag, value)),
-  args: (unit, key, flag) => args(unit, key).flatMap((value) => option(flag, value)),
-  pairs: (unit, key, flag) => keyValuePairs(unit, key).flatMap((value) => option(flag, value)),
-  yes: (unit, key, flag) => (hasKey(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []),
-  'if-yes': (unit, key, flag) => (isTrue(unit, key) ? flag.split(' ') : []),
-}
+/** The values of a key, for the kinds that pass each value as the argument of the flag. */
+const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, (unit: Unit, key: string) => readonly string[]>> =
+  {
+    one: (unit, key) => (lastValue(unit, key) === '' ? [] : [lastValue(unit, key)]),
+    text: (unit, key) => (hasKey(unit, key) ? [lastValue(unit, key)] : []),
+    lines: (unit, key) => lines(unit.own, key).map(({ value }) => value),
+    words,
+    args,
+    pairs: keyValuePairs,
+  }
 
 /** `--security-opt label=type:` takes the value at its end, `--ip` as the next word. */
 function option(flag: string, value: string): readonly string[] {
@@ -36,9 +36,19 @@ function option(flag: string, value: string): readonly string[] {
   return space === -1 ? [`${flag}${value}`] : [flag.slice(0, space), `${flag.slice(space + 1)}${value}`]
 }
 
-export const row = (kind: ValueKind, key: string, flag: string): Row => ({
+/** Builds the row of one key. @param convert turns each value into the argument that podman gets */
+export const row = (
+  kind: ValueKind,
+  key: string,
+  flag: string,
+  convert = (_unit: Unit, value: string) => value,
+): Row => ({
   keys: [key],
-  words: (unit) => readers[kind](unit, key, flag),
+  words: (unit) => {
+    if (kind === 'yes') return hasKey(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []
+    if (kind === 'if-yes') return isTrue(unit, key) ? flag.split(' ') : []
+    return readers[kind](unit, key).flatMap((value) => option(flag, convert(unit, value)))
+  },
 })
 
 /** Builds several rows of one kind. `ShmSize` maps to `--shm-size`; `Timezone:--tz` names its flag explicitly. */
@@ -108,10 +118,7 @@ function remapped(unit: Unit): readonly string[] {
         ...(size === '' ? [] : [`size=${size}`]),
       ])
     case 'keep-id':
-      for (const [key, { length }] of [
-        ['RemapUid', uids],
-        ['RemapGid', gids],
-      ] as const)
+      for (const [key, { length }] of Object.entries({ RemapUid: uids, RemapGid: gids }))
         if (length > 1) refuse(unit, 'bad-value', key, `RemapUsers=keep-id takes one ${key}=`, 'keep one of them')
       return userns([...uids.map((uid) => `uid=${uid}`), ...gids.map((gid) => `gid=${gid}`)])
     case 'manual':

@@ -2,7 +2,7 @@
  * Lines and sections of a Quadlet file, read and written as podman does. It joins lines differently from systemd, so
  * the parser of unit files would give other values. Rules: docs/rules/quadlet.md §2, §3.
  */
-import type { QuadletProblem } from './problem.ts'
+import { fileError, type QuadletProblem } from './problem.ts'
 
 /** An assignment; without a key a comment or an empty line, whose text is `value`. */
 export type Line = {
@@ -49,12 +49,11 @@ export function readSections(path: string, text: string, sections: Section[]): r
       section.above = section.above.concat(comments)
     } else if (equals <= 0 || logical.startsWith('[')) {
       const message = `“${logical}” is no section, comment or Key=value`
-      const remedy = 'correct the line, or put # ahead of it'
-      problems.push({ severity: 'error', kind: 'bad-line', path, line, message, remedy })
+      problems.push(fileError('bad-line', path, line, message, 'correct the line, or put # ahead of it'))
     } else if (section === undefined) {
       const message = `${logical.slice(0, equals).trim()}= stands ahead of the first section`
       const remedy = 'put the line below the header of its section, such as [Container]'
-      problems.push({ severity: 'error', kind: 'bad-line', path, line, message, remedy })
+      problems.push(fileError('bad-line', path, line, message, remedy))
     } else {
       const key = logical.slice(0, equals).trimEnd()
       for (const comment of comments) section.lines.push(comment)

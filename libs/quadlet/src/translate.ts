@@ -1,8 +1,8 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
-import { assert, nearestWord } from '@cluster/prelude'
+import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
 import { parseUnitName } from '@cluster/unit-file'
 import { serviceName } from './names.ts'
-import type { QuadletProblem } from './problem.ts'
+import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
 import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
 import { unitTypes } from './types.ts'
 import {
@@ -63,7 +63,8 @@ const unitTypeOf = (path: string): UnitType | undefined => {
 export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): Translation {
   const units = new Map<string, Unit>()
   const problems: QuadletProblem[] = []
-  const dropIns = dropInsOf(files)
+  const confs = files.filter(({ path }) => path.endsWith('.conf'))
+  const dropIns = groupBy(confs, ({ path }) => path.split('/').at(-2))
   const inOrder = files
     .filter(({ path }) => isQuadletFile(path) && !/\.d\//.test(path))
     .map((file) => ({ file, name: nameOf(file.path) }))
@@ -71,15 +72,10 @@ export function translateQuadlet(files: readonly QuadletFile[], options: Transla
   for (const { file, name } of inOrder) {
     const known = units.get(name)
     if (known === undefined) units.set(name, readUnit(file, dropIns, units, options))
-    else
-      problems.push({
-        severity: 'warning',
-        kind: 'hidden-file',
-        path: file.path,
-        line: 1,
-        message: `${known.path} has the same name and counts`,
-        remedy: 'rename one of the two files',
-      })
+    else {
+      const [message, remedy] = [`${known.path} has the same name and counts`, 'rename one of the two files']
+      problems.push({ severity: 'warning', kind: 'hidden-file', path: file.path, line: 1, message, remedy })
+    }
   }
   for (const unit of units.values()) writeService(unit)
   refuseNames([...units.values()])
@@ -119,19 +115,7 @@ function readUnit(
 }
 
 /** Drop-ins by their folder, `web.container.d`. */
-type DropIns = ReadonlyMap<string, readonly QuadletFile[]>
-
-const dropInsOf = (files: readonly QuadletFile[]): DropIns => {
-  const byFolder = new Map<string, QuadletFile[]>()
-  for (const file of files) {
-    const folder = nameOf(file.path.slice(0, Math.max(0, file.path.lastIndexOf('/'))))
-    if (!folder.endsWith('.d') || !file.path.endsWith('.conf')) continue
-    const known = byFolder.get(folder)
-    if (known === undefined) byFolder.set(folder, [file])
-    else known.push(file)
-  }
-  return byFolder
-}
+type DropIns = ReadonlyMap<string | undefined, readonly QuadletFile[]>
 
 /**
  * The drop-ins of a file, sorted by name. For `a-b.container` they come from `a-b.container.d`, `a-.container.d` and
@@ -155,15 +139,11 @@ function writeService(unit: Unit): void {
   refuseUnknownKeys(unit, unit.own, [...unit.type.keys, 'ContainersConfModule', 'GlobalArgs', 'ServiceName'])
   refuseUnknownKeys(unit, findSection(unit.sections, 'Quadlet'), ['DefaultDependencies'])
   for (const name of [unit.type.section, 'Quadlet']) renameSection(unit.sections, name, `X-${name}`)
-  for (const key of ['User', 'Group', 'DynamicUser'])
-    if (serviceValue(unit, key) !== '')
-      warn(
-        unit,
-        'unsupported-key',
-        key,
-        `podman does not support ${key}= in [Service]`,
-        `use User= of [${unit.type.section}]`,
-      )
+  for (const key of ['User', 'Group', 'DynamicUser']) {
+    if (serviceValue(unit, key) === '') continue
+    const message = `podman does not support ${key}= in [Service]`
+    warn(unit, 'unsupported-key', key, message, `use User= of [${unit.type.section}]`)
+  }
   add(unit, 'Unit', 'RequiresMountsFor', '%t/containers')
   ensureSection(unit.sections, 'Service')
   unit.type.write(unit)
@@ -203,31 +183,19 @@ function translateDependencies(unit: Unit): void {
 
 /** Refuses duplicate and invalid service names. podman would silently let one file win, or write an unloadable unit. */
 function refuseNames(units: readonly Unit[]): void {
+  const refuseName = (unit: Unit, kind: QuadletErrorKind, message: string, remedy: string): void =>
+    refuse(unit, kind, 'ServiceName', message, remedy)
   const byService = new Map<string, Unit>()
   for (const unit of units) {
     const name = serviceName(unit)
     if (!parseUnitName(name).ok)
-      refuse(
-        unit,
-        'bad-value',
-        'ServiceName',
-        `no unit can be called “${name}”`,
-        'rename the file, or give it a ServiceName=',
-      )
+      refuseName(unit, 'bad-value', `no unit can be called “${name}”`, 'rename the file, or give it a ServiceName=')
     const other = byService.get(name)
     byService.set(name, unit)
     if (other === undefined) continue
-    for (const [one, { path }] of [
-      [unit, other],
-      [other, unit],
-    ] as const)
-      refuse(
-        one,
-        'duplicate-service',
-        'ServiceName',
-        `${path} makes ${name}, too`,
-        'give one of them another ServiceName=',
-      )
+    const remedy = 'give one of them another ServiceName='
+    refuseName(unit, 'duplicate-service', `${other.path} makes ${name}, too`, remedy)
+    refuseName(other, 'duplicate-service', `${unit.path} makes ${name}, too`, remedy)
   }
 }
 
@@ -236,8 +204,7 @@ function refuseNames(units: readonly Unit[]): void {
  */
 function refuseDependents(units: readonly Unit[]): void {
   const users = new Map<Unit, Unit[]>()
-  for (const unit of units)
-    for (const needed of unit.needs.keys()) users.set(needed, [...(users.get(needed) ?? []), unit])
+  for (const unit of units) for (const needed of unit.needs.keys()) getOrCreate(users, needed, () => []).push(unit)
   const refused = units.filter(isRefused)
   for (const needed of refused)
     for (const user of users.get(needed) ?? []) {

@@ -166,10 +166,7 @@ const network = unitType({
 
 function subnets(unit: Unit): readonly string[] {
   const [all, gateways, ranges] = [words(unit, 'Subnet'), words(unit, 'Gateway'), words(unit, 'IPRange')]
-  for (const [key, { length }] of [
-    ['Gateway', gateways],
-    ['IPRange', ranges],
-  ] as const)
+  for (const [key, { length }] of Object.entries({ Gateway: gateways, IPRange: ranges }))
     if (length > all.length)
       refuse(unit, 'missing-key', key, `there are more ${key}= than Subnet=`, `add the Subnet= of each ${key}=`)
   return all.flatMap((subnet, index) => [
@@ -184,19 +181,11 @@ const kubeTable: readonly Row[] = [
   ...logOptions,
   userNamespace,
   networks,
-  {
-    keys: ['AutoUpdate'],
-    words: (unit) =>
-      words(unit, 'AutoUpdate').map((value) => {
-        const slash = value.indexOf('/')
-        const of = slash === -1 ? '' : `/${value.slice(0, slash)}`
-        return `--annotation=io.containers.autoupdate${of}=${value.slice(slash + 1)}`
-      }),
-  },
-  {
-    keys: ['ConfigMap'],
-    words: (unit) => words(unit, 'ConfigMap').flatMap((path) => ['--configmap', absolutePath(unit, path)]),
-  },
+  row('words', 'AutoUpdate', '--annotation=', (_unit, value) => {
+    const slash = value.indexOf('/')
+    return `io.containers.autoupdate${slash === -1 ? '' : `/${value.slice(0, slash)}`}=${value.slice(slash + 1)}`
+  }),
+  row('words', 'ConfigMap', '--configmap', absolutePath),
   row('lines', 'PublishPort', '--publish'),
   podmanArgs,
 ]

@@ -2,6 +2,7 @@
  * The state of one Quadlet file during translation, with helpers to read its values and build its service. Rules:
  * docs/rules/quadlet.md §3.
  */
+import { valueOr } from '@cluster/prelude'
 import { splitWords } from '@cluster/unit-file'
 import type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
 import { ensureSection, findSection, type Line, type Section } from './sections.ts'
@@ -71,10 +72,8 @@ function last(section: Section | undefined, key: string): string {
   return /^"(.*)"$/s.exec(value)?.[1] ?? value
 }
 
-export function wordsIn({ value }: Line): readonly string[] {
-  const split = splitWords(value, { quotes: 'undone', escapes: 'kept', openQuote: 'allow' })
-  return split.ok ? split.value : []
-}
+export const wordsIn = ({ value }: Line): readonly string[] =>
+  valueOr(splitWords(value, { quotes: 'undone', escapes: 'kept', openQuote: 'allow' }), [])
 
 export const words = (unit: Unit, key: string): readonly string[] => lines(unit.own, key).flatMap(wordsIn)
 
@@ -90,13 +89,8 @@ export const lastArgs = (unit: Unit, key: string): readonly string[] =>
 function argsOf(unit: Unit, line: Line): readonly string[] {
   const split = splitWords(line.value, { quotes: 'undone', escapes: 'c', openQuote: 'allow' })
   if (split.ok) return split.value
-  warn(
-    unit,
-    'dropped-value',
-    line,
-    `podman drops ${line.key}= as a whole: it has an unknown escape`,
-    'write \\\\ for \\',
-  )
+  const message = `podman drops ${line.key}= as a whole: it has an unknown escape`
+  warn(unit, 'dropped-value', line, message, 'write \\\\ for \\')
   return []
 }
 
