@@ -1,10 +1,12 @@
 /** Merges a document's SSH keys into a user's existing `authorized_keys`. */
-import { isJsonObject, type JsonValue } from '@cluster/go-text'
+
+import * as v from 'valibot'
+import { linesOf } from './diff-lines.ts'
 
 /** Returns `authorized_keys` with the keys under this label replaced. All other lines are kept. */
 export function replaceAuthorizedKeys(before: string, label: string, keys: readonly string[]): string {
   const [begin, end] = [`# Written by cloudinit, and replaced at its next run: ${label}`, `# End of ${label}`]
-  const lines = before === '' ? [] : before.replace(/\n$/, '').split('\n')
+  const lines = [...linesOf(before)]
   const from = lines.indexOf(begin)
   const to = lines.indexOf(end, from)
   const own = [begin, ...keys, end]
@@ -15,9 +17,10 @@ export function replaceAuthorizedKeys(before: string, label: string, keys: reado
 
 /** Parses a GitHub-style key listing: a JSON array of `{"key": "ssh-ed25519 …"}`. @throws Error for any other text */
 export function parseKeyListing(answer: string): readonly string[] {
-  const list: JsonValue = JSON.parse(answer)
-  const entries = (Array.isArray(list) ? list : []).filter(isJsonObject)
-  const keys = entries.flatMap(({ key }) => (typeof key === 'string' ? [key] : []))
+  const keys = v.parse(keyListing, JSON.parse(answer)).flatMap((entry) => entry?.key ?? [])
   if (keys.length === 0) throw new Error('the answer has no keys')
   return keys
 }
+
+/** Entries without a key are skipped. */
+const keyListing = v.fallback(v.array(v.fallback(v.optional(v.object({ key: v.string() })), undefined)), [])

@@ -38,12 +38,7 @@ export async function planChange(
   step: Step,
   { root, run, get, workspace, hasChanged }: ChangeContext,
 ): Promise<Change | undefined> {
-  /** Runs a program that must succeed. */
-  const must = async (argv: readonly [string, ...string[]], input?: string): Promise<string> => {
-    const { code, stdout, stderr } = await run(argv, input)
-    if (code === 0) return stdout
-    throw new Error(`${argv[0]} ended with code ${code}: ${(stderr || stdout).trim()}`)
-  }
+  const must = succeeding(run)
   switch (step.kind) {
     case 'set-hostname': {
       const before = (await run(['hostname'])).stdout.trim()
@@ -61,11 +56,11 @@ export async function planChange(
       return { make: () => must(['chpasswd', '-e'], `${step.user}:${step.hash}`) }
     }
     case 'authorize-keys':
-      return await authorize(step.user, step.label, step.keys, run, must)
+      return await authorize(step, step.keys, run)
     case 'import-keys':
-      return await authorize(step.user, step.label, parseKeyListing(await get(step.url)), run, must)
+      return await authorize(step, parseKeyListing(await get(step.url)), run)
     case 'write-file':
-      return await write(step, `${root}${step.path}`, run, must)
+      return await write(step, `${root}${step.path}`, run)
     case 'mask-unit': {
       const file = `${root}${step.path}`
       if (linkAt(file) === '/dev/null') return undefined
@@ -116,16 +111,22 @@ export async function planChange(
   }
 }
 
-type Must = (argv: readonly [string, ...string[]], input?: string) => Promise<string>
+/** Wraps `run` for programs that must succeed: the result is their output, and any other exit code throws. */
+const succeeding =
+  (run: RunProgram) =>
+  async (...[argv, input]: Parameters<RunProgram>): Promise<string> => {
+    const { code, stdout, stderr } = await run(argv, input)
+    if (code === 0) return stdout
+    throw new Error(`${argv[0]} ended with code ${code}: ${(stderr || stdout).trim()}`)
+  }
 
 /** Writes `authorized_keys` as the user, not as root, so that a symlink in the home directory gains no privileges. */
 async function authorize(
-  user: string,
-  label: string,
+  { user, label }: { readonly user: string; readonly label: string },
   keys: readonly string[],
   run: RunProgram,
-  must: Must,
 ): Promise<Change | undefined> {
+  const must = succeeding(run)
   const as = async (script: string, input?: string): Promise<string> => {
     const home = (await must(['getent', 'passwd', user])).split(':')[5] ?? ''
     return await must(['runuser', '-u', user, '--', '/bin/sh', '-ec', script, 'sh', `${home}/.ssh`], input)
@@ -139,12 +140,8 @@ async function authorize(
   return { details: diffLines(before, text), make: () => as(script, text) }
 }
 
-async function write(
-  { path, text, mode, owner }: WriteFile,
-  file: string,
-  run: RunProgram,
-  must: Must,
-): Promise<Change | undefined> {
+async function write(step: WriteFile, file: string, run: RunProgram): Promise<Change | undefined> {
+  const { path, text, mode, owner } = step
   const bytes = encodeText(text)
   refuseLinksOfOthers(dirname(file))
   const found = statSync(file, { throwIfNoEntry: false })
@@ -164,7 +161,7 @@ async function write(
     make: async () => {
       ensureDirectory(dirname(file))
       const chown = async (temporary: string): Promise<void> => {
-        if (owner !== undefined) await must(['chown', '--no-dereference', '--', owner, temporary])
+        if (owner !== undefined) await succeeding(run)(['chown', '--no-dereference', '--', owner, temporary])
       }
       await writeFileAtomic(file, bytes, { mode, chown })
     },

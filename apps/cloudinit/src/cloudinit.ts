@@ -1,8 +1,15 @@
 /** The main flow: parse the flags, fetch the document, plan the steps, apply them. docs/rules/cloud-config.md §1. */
+
 import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
-import { type Addresses, type AddressName, type CloudConfigFinding, planCloudConfig } from '@cluster/cloud-config'
+import {
+  type Addresses,
+  addressNames,
+  addressVariable,
+  type CloudConfigFinding,
+  planCloudConfig,
+} from '@cluster/cloud-config'
 import { backoffMs, type Clock } from '@cluster/prelude'
 import { applySteps } from './apply-steps.ts'
 import { help, readFlags, type Settings } from './flags.ts'
@@ -159,13 +166,11 @@ async function firstAvailableSource(
   }
 }
 
-const names: readonly AddressName[] = ['public_ipv4', 'private_ipv4', 'public_ipv6', 'private_ipv6']
-
 /** Precedence of addresses: the platform's metadata, then the process environment, then /etc/environment. */
 function addressesOf(platform: Addresses = {}, env: Io['env'], environment: string): Addresses {
   return Object.fromEntries(
-    names.flatMap((name) => {
-      const variable = `COREOS_${name.toUpperCase()}`
+    addressNames.flatMap((name) => {
+      const variable = addressVariable(name)
       const [, line] = new RegExp(`^${variable}="?([^"\\n]*)"?$`, 'm').exec(environment) ?? []
       const address = platform[name] || env[variable] || line
       return address === undefined || address === '' ? [] : [[name, address]]

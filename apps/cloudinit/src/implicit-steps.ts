@@ -14,11 +14,8 @@ export type StepsInput = {
 
 export function withImplicitSteps({ steps, config, metadata, users, keyLabel }: StepsInput): readonly Step[] {
   const { hostname, keys = [] } = metadata
-  const replaceAuthorizedKeys = joinKeysOfCore(steps, keyLabel, keys)
-  const isHostnameFromPlatform = config.hostname === undefined && hostname !== undefined
-  const named: readonly Step[] = isHostnameFromPlatform
-    ? [{ kind: 'set-hostname', hostname }, ...replaceAuthorizedKeys]
-    : replaceAuthorizedKeys
+  const named = [...joinKeysOfCore(steps, keyLabel, keys)]
+  if (config.hostname === undefined && hostname !== undefined) named.unshift({ kind: 'set-hostname', hostname })
   // Every CoreOS machine has the user `core`, and documents rely on it.
   const isCoreMissing = !users.has('core') && !named.some((step) => step.kind === 'add-user' && step.user === 'core')
   return isCoreMissing && named.some(needsCore) ? [addCore, ...named] : named

@@ -1,7 +1,7 @@
 /** Data sources: where a machine gets its document and its platform's metadata. docs/rules/cloud-config.md §10. */
 import { existsSync, readFileSync } from 'node:fs'
 import type { Addresses } from '@cluster/cloud-config'
-import { isJsonObject, type JsonObject, type JsonValue } from '@cluster/go-text'
+import * as v from 'valibot'
 import type { Get } from './get.ts'
 
 export type UserData = {
@@ -20,24 +20,40 @@ export type Source = {
   readonly fetch: (get: Get) => Promise<UserData | undefined>
 }
 
-const nothing = new Uint8Array()
+const nothing: Uint8Array = new Uint8Array()
 const utf8 = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes)
 
-const json = (text: string): JsonObject => {
-  const value: JsonValue = text === '' ? {} : JSON.parse(text)
-  return isJsonObject(value) ? value : {}
+// Metadata is read leniently: a field that is missing or has another type counts as not set.
+const lenient = <Schema extends v.GenericSchema>(schema: Schema) => v.fallback(v.optional(schema), undefined)
+const text = lenient(v.pipe(v.string(), v.nonEmpty()))
+
+/** SSH keys, by name or as a list: `record` reads a list by its indexes. */
+const sshKeys = v.pipe(
+  v.fallback(v.record(v.string(), lenient(v.string())), {}),
+  v.transform((byName) => Object.values(byName).filter((key) => key !== undefined)),
+)
+
+const openStackMetadata = v.object({ hostname: text, public_keys: v.optional(sshKeys, {}) })
+
+const dropletAddress = lenient(v.object({ ip_address: text }))
+const dropletInterfaces = lenient(v.array(lenient(v.object({ ipv4: dropletAddress, ipv6: dropletAddress }))))
+const digitalOceanMetadata = v.object({
+  ...openStackMetadata.entries,
+  interfaces: lenient(v.object({ public: dropletInterfaces, private: dropletInterfaces })),
+})
+
+const packetAddress = lenient(v.object({ public: v.boolean(), address_family: v.number(), address: text }))
+const packetMetadata = v.object({
+  hostname: text,
+  ssh_keys: v.optional(sshKeys, {}),
+  network: lenient(v.object({ addresses: v.array(packetAddress) })),
+})
+
+/** Parses a metadata document. A missing one, or one that is no object, sets nothing. @throws if it is not JSON */
+function parseMetadata<Schema extends v.GenericSchema>(schema: Schema, bytes = nothing): v.InferOutput<Schema> {
+  const parsed = v.safeParse(schema, JSON.parse(utf8(bytes) || '{}'))
+  return parsed.success ? parsed.output : v.parse(schema, {})
 }
-const textAt = (value: JsonValue | undefined, ...path: readonly (string | number)[]): string | undefined => {
-  let at: JsonValue | undefined = value
-  for (const part of path) {
-    at = Array.isArray(at) && typeof part === 'number' ? at[part] : isJsonObject(at) ? at[String(part)] : undefined
-  }
-  return typeof at === 'string' && at !== '' ? at : undefined
-}
-const textsIn = (value: JsonValue | undefined): readonly string[] =>
-  (Array.isArray(value) ? value : isJsonObject(value) ? Object.values(value) : []).filter(
-    (one) => typeof one === 'string',
-  )
 
 const slashed = (url: string): string => (url.endsWith('/') ? url : `${url}/`)
 
@@ -59,8 +75,8 @@ export const fromConfigDrive = (drive: string): Source => ({
     if (!existsSync(folder)) return undefined
     const read = (file: string): Uint8Array =>
       existsSync(`${folder}/${file}`) ? readFileSync(`${folder}/${file}`) : nothing
-    const known = json(utf8(read('meta_data.json')))
-    return { document: read('user_data'), hostname: textAt(known, 'hostname'), keys: textsIn(known['public_keys']) }
+    const { hostname, public_keys: keys } = parseMetadata(openStackMetadata, read('meta_data.json'))
+    return { document: read('user_data'), hostname, keys }
   },
 })
 
@@ -103,13 +119,13 @@ export const fromGce = (url: string): Source => ({
 export const fromDigitalOcean = (url: string): Source => ({
   name: `DigitalOcean metadata ${url}`,
   fetch: async (get) => {
-    const known = json(utf8(await get(`${slashed(url)}metadata/v1.json`)))
-    const address = (side: string, kind: string): string | undefined =>
-      textAt(known, 'interfaces', side, 0, kind, 'ip_address')
+    const known = parseMetadata(digitalOceanMetadata, await get(`${slashed(url)}metadata/v1.json`))
+    const address = (side: 'public' | 'private', family: 'ipv4' | 'ipv6') =>
+      known.interfaces?.[side]?.[0]?.[family]?.ip_address
     return {
       document: (await get(`${slashed(url)}metadata/v1/user-data`)) ?? nothing,
-      hostname: textAt(known, 'hostname'),
-      keys: textsIn(known['public_keys']),
+      hostname: known.hostname,
+      keys: known.public_keys,
       addresses: {
         public_ipv4: address('public', 'ipv4'),
         public_ipv6: address('public', 'ipv6'),
@@ -123,18 +139,13 @@ export const fromDigitalOcean = (url: string): Source => ({
 export const fromPacket = (url: string): Source => ({
   name: `Packet metadata ${url}`,
   fetch: async (get) => {
-    const known = json(utf8(await get(`${slashed(url)}metadata`)))
-    const network = known['network']
-    const list = isJsonObject(network) ? network['addresses'] : undefined
+    const { hostname, ssh_keys: keys, network } = parseMetadata(packetMetadata, await get(`${slashed(url)}metadata`))
     const address = (isPublic: boolean, family: number): string | undefined =>
-      (Array.isArray(list) ? list : [])
-        .filter(isJsonObject)
-        .filter((one) => one['public'] === isPublic && one['address_family'] === family)
-        .map((one) => textAt(one, 'address'))[0]
+      network?.addresses.find((entry) => entry?.public === isPublic && entry.address_family === family)?.address
     return {
       document: (await get(`${slashed(url)}userdata`)) ?? nothing,
-      hostname: textAt(known, 'hostname'),
-      keys: textsIn(known['ssh_keys']),
+      hostname,
+      keys,
       addresses: {
         public_ipv4: address(true, 4),
         public_ipv6: address(true, 6),

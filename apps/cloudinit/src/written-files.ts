@@ -3,17 +3,21 @@
  * Otherwise a deleted section would keep configuring its service. Files that were edited since are kept.
  */
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { Step } from '@cluster/cloud-config'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { encodeText } from '@cluster/unit-file'
+import * as v from 'valibot'
 
 export type Directories = { readonly root: string; readonly workspace: string }
 
-/** The hash of each written file, by path. */
-type Written = Readonly<Record<string, string>>
+/** For each source, the hash of each written file by path. A damaged part counts as empty, so nothing is removed. */
+const writtenFiles = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.record(v.string(), v.fallback(v.record(v.string(), v.string()), {})),
+)
 
 const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/flannel\//.test(path)
 
@@ -50,19 +54,9 @@ export async function recordWrittenFiles(workspace: string, source: string, step
 const notesIn = (workspace: string): string => `${workspace}/written.json`
 
 /** An unreadable record counts as empty, so nothing is removed. */
-function readNotes(workspace: string): Readonly<Record<string, Written>> {
-  if (!existsSync(notesIn(workspace))) return {}
+function readNotes(workspace: string): v.InferOutput<typeof writtenFiles> {
   try {
-    const notes: JsonValue = JSON.parse(readFileSync(notesIn(workspace), 'utf8'))
-    const texts = (value: JsonValue | undefined): Written =>
-      Object.fromEntries(
-        Object.entries(isJsonObject(value) ? value : {}).flatMap(([key, one]) =>
-          typeof one === 'string' ? [[key, one]] : [],
-        ),
-      )
-    return isJsonObject(notes)
-      ? Object.fromEntries(Object.entries(notes).map(([key, value]) => [key, texts(value)]))
-      : {}
+    return v.parse(writtenFiles, readFileSync(notesIn(workspace), 'utf8'))
   } catch {
     return {}
   }

@@ -1,17 +1,12 @@
 /** Substitutes `$private_ipv4`, `$public_ipv4` and their IPv6 forms in user-data. docs/rules/cloud-config.md §4. */
 
-export type AddressName = 'public_ipv4' | 'private_ipv4' | 'public_ipv6' | 'private_ipv6'
+/** The names of the addresses, in the order of their variables in /etc/environment. */
+export const addressNames = ['private_ipv4', 'private_ipv6', 'public_ipv4', 'public_ipv6'] as const
+
+export type AddressName = (typeof addressNames)[number]
 
 /** The addresses of the machine, by the names that documents use. */
 export type Addresses = { readonly [name in AddressName]?: string | undefined }
-
-/** Names in the order of the variables in /etc/environment. */
-export const addressNames = [
-  'private_ipv4',
-  'private_ipv6',
-  'public_ipv4',
-  'public_ipv6',
-] as const satisfies readonly AddressName[]
 
 /** The variable of /etc/environment that holds an address. */
 export const addressVariable = (name: AddressName): string => `COREOS_${name.toUpperCase()}`

@@ -43,6 +43,8 @@ type ValueOf<F> = F extends { readonly takes: 'text' }
 const text = { takes: 'text' } as const
 const boolean = { takes: 'boolean' } as const
 const texts = { takes: 'texts' } as const
+const section = <const F extends Fields>(fields: F) => ({ takes: 'section', fields }) as const
+const sections = <const F extends Fields>(fields: F) => ({ takes: 'sections', fields }) as const
 
 const oneOf = (...values: readonly string[]): ScalarField['allowed'] => ({
   pattern: new RegExp(`^(${values.map((value) => value.replaceAll('+', '\\+')).join('|')})$`),
@@ -56,14 +58,11 @@ const oneOf = (...values: readonly string[]): ScalarField['allowed'] => ({
  */
 const variables = (prefix: string, keys: string): ScalarFields =>
   Object.fromEntries(
-    keys
-      .trim()
-      .split(/\s+/)
-      .map((word) => {
-        const [key = '', type] = word.split(':')
-        const takes = type === 'integer' || type === 'number' || type === 'boolean' ? type : 'text'
-        return [key, { takes, variable: `${prefix}${key.toUpperCase()}` }]
-      }),
+    keys.split(/\s+/).map((word) => {
+      const [key = '', type] = word.split(':')
+      const takes = type === 'integer' || type === 'number' || type === 'boolean' ? type : 'text'
+      return [key, { takes, variable: `${prefix}${key.toUpperCase()}` }]
+    }),
   )
 
 const change = (fields: ScalarFields, changes: { readonly [key: string]: Partial<ScalarField> }): ScalarFields => ({
@@ -90,7 +89,9 @@ const etcd2 = change(
   },
 )
 
-const onlyForEtcd2 = { deprecated: 'etcd2 options no longer work for etcd' }
+const onlyForEtcd2 = `advertise_client_urls discovery_fallback discovery_srv discovery_proxy election_timeout
+  force_new_cluster heartbeat_interval initial_advertise_peer_urls initial_cluster initial_cluster_state
+  initial_cluster_token listen_client_urls listen_peer_urls max_snapshots max_wals proxy`.split(/\s+/)
 
 const etcd = change(
   variables(
@@ -106,14 +107,7 @@ const etcd = change(
     very_very_verbose:boolean`,
   ),
   {
-    ...Object.fromEntries(
-      [
-        ...['advertise_client_urls', 'discovery_fallback', 'discovery_srv', 'discovery_proxy', 'election_timeout'],
-        ...['force_new_cluster', 'heartbeat_interval', 'initial_advertise_peer_urls', 'initial_cluster'],
-        ...['initial_cluster_state', 'initial_cluster_token', 'listen_client_urls', 'listen_peer_urls'],
-        ...['max_snapshots', 'max_wals', 'proxy'],
-      ].map((key) => [key, onlyForEtcd2]),
-    ),
+    ...Object.fromEntries(onlyForEtcd2.map((key) => [key, { deprecated: 'etcd2 options no longer work for etcd' }])),
     snapshot_count: { variable: 'ETCD_SNAPSHOTCOUNT' },
   },
 )
@@ -174,77 +168,59 @@ const importsKeys = { deprecated: 'trying to fetch from a remote endpoint introd
 export const documentFields = {
   hostname: text,
   ssh_authorized_keys: texts,
-  users: {
-    takes: 'sections',
-    fields: {
-      name: text,
-      passwd: text,
-      ssh_authorized_keys: texts,
-      coreos_ssh_import_github: { ...text, ...importsKeys },
-      coreos_ssh_import_github_users: { ...texts, ...importsKeys },
-      coreos_ssh_import_url: { ...text, ...importsKeys },
-      gecos: text,
-      homedir: text,
-      no_create_home: boolean,
-      primary_group: text,
-      groups: texts,
-      no_user_group: boolean,
-      system: boolean,
-      no_log_init: boolean,
-      shell: text,
+  users: sections({
+    name: text,
+    passwd: text,
+    ssh_authorized_keys: texts,
+    coreos_ssh_import_github: { ...text, ...importsKeys },
+    coreos_ssh_import_github_users: { ...texts, ...importsKeys },
+    coreos_ssh_import_url: { ...text, ...importsKeys },
+    gecos: text,
+    homedir: text,
+    no_create_home: boolean,
+    primary_group: text,
+    groups: texts,
+    no_user_group: boolean,
+    system: boolean,
+    no_log_init: boolean,
+    shell: text,
+  }),
+  write_files: sections({
+    path: text,
+    content: text,
+    permissions: {
+      ...text,
+      allowed: { pattern: /^0?[0-7]{3,4}$/, remedy: 'write octal digits in quotes, such as "0644"' },
     },
-  },
-  write_files: {
-    takes: 'sections',
-    fields: {
-      path: text,
-      content: text,
-      permissions: {
-        takes: 'text',
-        allowed: { pattern: /^0?[0-7]{3,4}$/, remedy: 'write octal digits in quotes, such as "0644"' },
-      },
-      owner: text,
-      encoding: {
-        takes: 'text',
-        allowed: oneOf('base64', 'b64', 'gzip', 'gz', 'gzip+base64', 'gzip+b64', 'gz+base64', 'gz+b64'),
-      },
+    owner: text,
+    encoding: {
+      ...text,
+      allowed: oneOf('base64', 'b64', 'gzip', 'gz', 'gzip+base64', 'gzip+b64', 'gz+base64', 'gz+b64'),
     },
-  },
+  }),
   manage_etc_hosts: text,
-  coreos: {
-    takes: 'section',
-    fields: {
-      etcd: { takes: 'section', fields: etcd },
-      etcd2: { takes: 'section', fields: etcd2 },
-      fleet: { takes: 'section', fields: fleet },
-      flannel: { takes: 'section', fields: flannel },
-      locksmith: { takes: 'section', fields: locksmith },
-      update: {
-        takes: 'section',
-        fields: {
-          reboot_strategy: { takes: 'text', allowed: oneOf('etcd-lock', 'reboot', 'off') },
-          group: text,
-          server: text,
-        },
-      },
-      oem: {
-        takes: 'section',
-        fields: { id: text, name: text, version_id: text, home_url: text, bug_report_url: text },
-      },
-      units: {
-        takes: 'sections',
-        fields: {
-          name: text,
-          mask: boolean,
-          enable: boolean,
-          runtime: boolean,
-          content: text,
-          command: { takes: 'text', allowed: oneOf(...unitCommands) },
-          drop_ins: { takes: 'sections', fields: { name: text, content: text } },
-        },
-      },
-    },
-  },
+  coreos: section({
+    etcd: section(etcd),
+    etcd2: section(etcd2),
+    fleet: section(fleet),
+    flannel: section(flannel),
+    locksmith: section(locksmith),
+    update: section({
+      reboot_strategy: { ...text, allowed: oneOf('etcd-lock', 'reboot', 'off') },
+      group: text,
+      server: text,
+    }),
+    oem: section({ id: text, name: text, version_id: text, home_url: text, bug_report_url: text }),
+    units: sections({
+      name: text,
+      mask: boolean,
+      enable: boolean,
+      runtime: boolean,
+      content: text,
+      command: { ...text, allowed: oneOf(...unitCommands) },
+      drop_ins: sections({ name: text, content: text }),
+    }),
+  }),
 } as const satisfies Fields
 
 /** A parsed cloud-config document. Keys are spelled with underscores. */

@@ -1,9 +1,10 @@
 /** Decodes the `content` of `write_files` entries. docs/rules/cloud-config.md §7. */
+
 import { goQuote } from '@cluster/go-text'
 import { decodeBytes, encodeText } from '@cluster/unit-file'
 import { decodeBase64 } from './base64.ts'
 import type { CloudConfig, FileEntry } from './fields.ts'
-import type { Report } from './finding.ts'
+import type { FindingReporter } from './finding.ts'
 import type { ParsedConfig } from './read-config.ts'
 
 /** Decompresses gzip and throws on invalid data, like `gunzipSync` of node:zlib. */
@@ -12,18 +13,19 @@ export type Gunzip = (packed: Uint8Array) => Uint8Array
 /**
  * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
  */
-export function decodeFiles({ config, places }: ParsedConfig, gunzip: Gunzip | undefined, report: Report): CloudConfig {
+export function decodeFiles(
+  { config, places }: ParsedConfig,
+  gunzip: Gunzip | undefined,
+  report: FindingReporter,
+): CloudConfig {
   const files = config.write_files?.map((file) => {
     const { content, encoding, ...others } = file
     const decoded = decodeContent(file, gunzip)
-    if (decoded === undefined || (encoding !== undefined && content === undefined))
-      report({
-        line: places.of(file, content === undefined ? 'encoding' : 'content').line,
-        severity: 'error',
-        kind: 'undecodable-content',
-        message: `content cannot be decoded as ${goQuote(encoding ?? '')}`,
-        remedy: gunzip === undefined ? 'use base64 here' : 'encode the content so, or remove encoding',
-      })
+    if (decoded === undefined || (encoding !== undefined && content === undefined)) {
+      const line = places.lineOf(file, content === undefined ? 'encoding' : 'content')
+      const remedy = gunzip === undefined ? 'use base64 here' : 'encode the content so, or remove encoding'
+      report.error('undecodable-content', line, `content cannot be decoded as ${goQuote(encoding ?? '')}`, remedy)
+    }
     return decoded === undefined ? file : { ...others, ...(decoded === '' ? {} : { content: decoded }) }
   })
   return files === undefined ? config : { ...config, write_files: files }

@@ -48,4 +48,17 @@ export type CloudConfigFinding = {
   readonly losesValue?: true
 }
 
-export type Report = (finding: CloudConfigFinding) => void
+/** Collects the findings of one document. `losesValue` marks a finding about a value that is dropped. */
+export type FindingReporter = Record<
+  CloudConfigFinding['severity'],
+  (kind: FindingKind, line: number, message: string, remedy: string, losesValue?: boolean) => void
+>
+
+/** Returns a reporter that appends to `findings`. */
+export function reporterFor(findings: CloudConfigFinding[]): FindingReporter {
+  const at =
+    (severity: CloudConfigFinding['severity']): FindingReporter['error'] =>
+    (kind, line, message, remedy, losesValue) =>
+      findings.push({ line, severity, kind, message, remedy, ...(losesValue && { losesValue }) })
+  return { error: at('error'), warning: at('warning'), info: at('info') }
+}

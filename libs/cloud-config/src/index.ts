@@ -5,7 +5,7 @@
  * machine. A document with an error has no steps, so that nothing is half-applied.
  * @packageDocumentation
  */
-export type { Addresses, AddressName } from './addresses.ts'
+export { type Addresses, type AddressName, addressNames, addressVariable } from './addresses.ts'
 export type { CloudConfig, UnitCommand } from './fields.ts'
 export type { CloudConfigFinding, FindingKind } from './finding.ts'
 export { type Machine, type Plan, planCloudConfig } from './plan-cloud-config.ts'

@@ -1,4 +1,5 @@
 /** Resolves the type of a plain (unquoted) YAML 1.1 scalar. docs/rules/cloud-config.md §3.2. */
+import { parseGoInteger } from '@cluster/go-text'
 
 export type ScalarValue =
   | { readonly type: 'null' }
@@ -16,11 +17,8 @@ export function readPlainScalar(text: string): ScalarValue {
 }
 
 function readNumber(text: string): ScalarValue {
-  const [, sign = '', digits = ''] = /^([+-]?)(0x[\da-f]+|0b[01]+|0o?[0-7]+|0|[1-9]\d*)$/i.exec(text) ?? []
-  if (digits !== '') {
-    const value = BigInt(/^0[0-7]/.test(digits) ? `0o${digits}` : digits.toLowerCase()) * (sign === '-' ? -1n : 1n)
-    if (BigInt.asIntN(64, value) === value) return { type: 'integer', value: Number(value) }
-  }
+  const integer = parseGoInteger(text)
+  if (integer !== undefined) return { type: 'integer', value: Number(integer) }
   if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text)) return { type: 'text' }
   const value = Number(text)
   return Number.isFinite(value) ? { type: 'number', value } : { type: 'text' }

@@ -2,20 +2,21 @@
  * Turns user-data into the steps that apply it: all of them, or none if there is an error. docs/rules/cloud-config.md
  * §5.1.
  */
+
 import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'
 import { type Addresses, addressVariable, substituteAddresses } from './addresses.ts'
 import { checkConfig } from './check-config.ts'
 import type { CloudConfig, UnitEntry } from './fields.ts'
 import { decodeFiles, type Gunzip } from './file-content.ts'
-import type { CloudConfigFinding, Report } from './finding.ts'
+import { type CloudConfigFinding, type FindingReporter, reporterFor } from './finding.ts'
 import { environmentFile, flannelOptions, oemRelease, serviceDropIns, updateConfiguration } from './generated-files.ts'
 import { planUnits } from './plan-units.ts'
 import { planUsers } from './plan-users.ts'
 import { readConfig } from './read-config.ts'
 import type { Step, WriteFile } from './step.ts'
 import { recognizeUserData, type UserDataKind } from './user-data.ts'
-import { readYaml } from './yaml-tree.ts'
+import { isYamlNull, readYaml } from './yaml-tree.ts'
 
 /** The facts about the target machine that planning needs. */
 export type Machine = {
@@ -52,22 +53,16 @@ export type Plan = {
 export function planCloudConfig(userData: string | Uint8Array, machine: Machine = {}): Plan {
   const { addresses = {} } = machine
   const findings: CloudConfigFinding[] = []
-  const report: Report = ({ line, severity, kind, message, remedy, losesValue }) =>
-    findings.push({ line, severity, kind, message, remedy, ...(losesValue && { losesValue }) })
+  const report = reporterFor(findings)
   const source = typeof userData === 'string' ? userData : decodeBytes(userData)
   const { text, unknown } = substituteAddresses(source, addresses)
   const kind = recognizeUserData(text)
   reportKind(kind, text, report)
   // Only for cloud-config: in a script, the name may be one of the script's own variables.
-  if (kind === 'cloud-config')
-    for (const { name, line } of unknown)
-      report({
-        line,
-        severity: 'error',
-        kind: 'unknown-address',
-        message: `the address for $${name} is not known`,
-        remedy: `set ${addressVariable(name)} in /etc/environment, or write \\$${name} to keep the text`,
-      })
+  for (const { name, line } of kind === 'cloud-config' ? unknown : []) {
+    const remedy = `set ${addressVariable(name)} in /etc/environment, or write \\$${name} to keep the text`
+    report.error('unknown-address', line, `the address for $${name} is not known`, remedy)
+  }
   const config = kind === 'cloud-config' ? readDocument(text, machine, report) : {}
   findings.sort((one, other) => one.line - other.line)
   const isRefused = kind === 'ignition' || findings.some(({ severity }) => severity === 'error')
@@ -75,49 +70,28 @@ export function planCloudConfig(userData: string | Uint8Array, machine: Machine 
   return { kind, config, findings, steps: isRefused ? [] : [...planSteps(config, machine), ...script] }
 }
 
-function reportKind(kind: UserDataKind, text: string, report: Report): void {
-  if (kind === 'unrecognized')
-    report({
-      line: 1,
-      severity: 'error',
-      kind: 'unrecognized',
-      message: 'must be "#cloud-config" or begin with "#!"',
-      remedy: 'write #cloud-config as the first line',
-    })
-  if (kind === 'ignition')
-    report({
-      line: 1,
-      severity: 'warning',
-      kind: 'ignition',
-      message: 'this is an Ignition config: nothing of it is applied',
-      remedy: 'write a #cloud-config document',
-    })
-  if (kind === 'cloud-config' && !text.startsWith('#'))
-    report({
-      line: 1,
-      severity: 'warning',
-      kind: 'header',
-      message: 'something stands in front of #cloud-config: other programs refuse the document',
-      remedy: 'remove blanks, empty lines and the byte order mark in front of it',
-    })
+function reportKind(kind: UserDataKind, text: string, report: FindingReporter): void {
+  if (kind === 'unrecognized') {
+    report.error(kind, 1, 'must be "#cloud-config" or begin with "#!"', 'write #cloud-config as the first line')
+  } else if (kind === 'ignition') {
+    report.warning(kind, 1, 'this is an Ignition config: nothing of it is applied', 'write a #cloud-config document')
+  } else if (kind === 'cloud-config' && !text.startsWith('#')) {
+    const message = 'something stands in front of #cloud-config: other programs refuse the document'
+    report.warning('header', 1, message, 'remove blanks, empty lines and the byte order mark in front of it')
+  }
 }
 
-function readDocument(text: string, { gunzip }: Machine, report: Report): CloudConfig {
+function readDocument(text: string, { gunzip }: Machine, report: FindingReporter): CloudConfig {
   const tree = readYaml(text)
   if (!tree.ok) {
-    for (const fault of tree.error) report({ ...fault, severity: 'error' })
+    for (const { kind, line, message, remedy } of tree.error) report.error(kind, line, message, remedy)
     return {}
   }
   const root = tree.value
-  if (root === undefined || (root.kind === 'scalar' && root.value.type === 'null')) return {}
+  if (root === undefined || isYamlNull(root)) return {}
   if (root.kind !== 'map') {
-    report({
-      line: root.line,
-      severity: 'error',
-      kind: 'no-keys',
-      message: 'the document sets nothing: it has no keys',
-      remedy: 'write “key: value”, with a blank behind the colon',
-    })
+    const remedy = 'write “key: value”, with a blank behind the colon'
+    report.error('no-keys', root.line, 'the document sets nothing: it has no keys', remedy)
     return {}
   }
   const reading = readConfig(root, report)

@@ -2,24 +2,25 @@
  * Maps the YAML tree onto the schema, in document order, and reports unknown keys and wrong types.
  * docs/rules/cloud-config.md §3.3, §3.4, §11.
  */
+
 import { goQuote } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
 import { type CloudConfig, documentFields, type Field, type Fields } from './fields.ts'
-import type { Report } from './finding.ts'
-import type { YamlEntry, YamlMap, YamlNode, YamlScalar } from './yaml-tree.ts'
+import type { FindingReporter } from './finding.ts'
+import { isYamlNull, type YamlEntry, type YamlMap, type YamlNode, type YamlScalar } from './yaml-tree.ts'
 
 type Value = string | number | boolean | readonly string[] | Section | readonly Section[]
 type Section = { [key: string]: Value }
 
-/** The position of a value in the document. */
-export type Place = Pick<YamlScalar, 'line' | 'textLine'>
-
 /** Looks up the positions of sections and their fields. */
 export type Places = {
-  readonly lineOf: (section: object) => number
-  /** The place of a field; that of the section, if the field is not set. */
-  readonly of: (section: object, key: string) => Place
+  /** The line of a field. Without a key, or if the field is not set, the line of the section. */
+  readonly lineOf: (section: object, key?: string) => number
+  /** The line on which the text of a field starts, if that is a literal block scalar. */
+  readonly textLineOf: (section: object, key: string) => number | undefined
 }
+
+type Place = Pick<YamlScalar, 'line' | 'textLine'>
 
 export type ParsedConfig = { readonly config: CloudConfig; readonly places: Places }
 
@@ -27,7 +28,7 @@ export type ParsedConfig = { readonly config: CloudConfig; readonly places: Plac
 const valuesMax = 200_000
 
 /** Reads a document, and reports each key or value that is ignored or does not mean what it appears to. */
-export function readConfig(root: YamlMap, report: Report): ParsedConfig {
+export function readConfig(root: YamlMap, report: FindingReporter): ParsedConfig {
   const reader = new Reader(report)
   const config: Section = {}
   reader.readSection(documentFields, root, config)
@@ -36,21 +37,18 @@ export function readConfig(root: YamlMap, report: Report): ParsedConfig {
 }
 
 class Reader implements Places {
-  readonly #report: Report
+  readonly #report: FindingReporter
   readonly #places = new Map<object, { readonly line: number; readonly fields: Map<string, Place> }>()
   #valuesLeft = valuesMax
 
-  constructor(report: Report) {
+  constructor(report: FindingReporter) {
     this.#report = report
   }
 
-  lineOf(section: object): number {
-    return this.#places.get(section)?.line ?? 1
-  }
+  readonly lineOf = (section: object, key = ''): number =>
+    this.#places.get(section)?.fields.get(key)?.line ?? this.#places.get(section)?.line ?? 1
 
-  of(section: object, key: string): Place {
-    return this.#places.get(section)?.fields.get(key) ?? { line: this.lineOf(section) }
-  }
+  readonly textLineOf = (section: object, key: string) => this.#places.get(section)?.fields.get(key)?.textLine
 
   readSection(fields: Fields, map: YamlMap, into: Section): void {
     const places = this.#places.get(into)?.fields ?? new Map<string, Place>()
@@ -63,14 +61,10 @@ class Reader implements Places {
         this.#reportUnknown(name, fields, value, line)
         continue
       }
-      if (field.deprecated !== undefined)
-        this.#report({
-          line,
-          severity: 'warning',
-          kind: 'deprecated-key',
-          message: `deprecated key ${goQuote(name)} (${field.deprecated})`,
-          remedy: 'replace it',
-        })
+      if (field.deprecated !== undefined) {
+        const message = `deprecated key ${goQuote(name)} (${field.deprecated})`
+        this.#report.warning('deprecated-key', line, message, 'replace it')
+      }
       const before = places.get(name)
       if (before !== undefined && !isMerged) this.#reportTwice(name, field, before.line, line)
       places.set(name, { line, textLine: value.kind === 'scalar' ? value.textLine : undefined })
@@ -81,7 +75,7 @@ class Reader implements Places {
 
   /** Sets a field. A value of the wrong type leaves it unchanged; null clears it. */
   #readField(name: string, field: Field, node: YamlNode, line: number, into: Section): void {
-    const isNull = node.kind === 'scalar' && node.value.type === 'null'
+    const isNull = isYamlNull(node)
     if (isNull) delete into[name]
     const held = into[name]
     if (field.takes === 'section' && node.kind === 'map') {
@@ -93,8 +87,12 @@ class Reader implements Places {
       into[name] = [...(Array.isArray(held) ? held : []), ...read]
     } else {
       const value = node.kind === 'scalar' ? scalarFor(field.takes, node) : undefined
-      if (value === undefined || !suits(field.takes, node))
-        this.#reportType(name, field, node, line, value === undefined && !isNull ? loss : {})
+      if (value === undefined || !suits(field.takes, node)) {
+        const [type, remedy] = expectations[field.takes]
+        // Findings are logged, so never quote a password or file content.
+        const respelled = /passw|content/.test(name) ? undefined : spelling(field, node)
+        this.#reportType(name, type, line, respelled ?? remedy, value === undefined && !isNull)
+      }
       if (value !== undefined) into[name] = value
     }
   }
@@ -102,87 +100,48 @@ class Reader implements Places {
   /** Reads a list item. Null becomes an empty item; an item of the wrong type is skipped. */
   #readItem(name: string, field: Field, item: YamlNode): readonly (string | Section)[] {
     if (this.#isExhausted(item.line)) return []
-    const isNull = item.kind === 'scalar' && item.value.type === 'null'
-    if (field.takes === 'sections' && (item.kind === 'map' || isNull)) {
+    if (field.takes === 'sections' && item.kind === 'map') {
       const section: Section = {}
-      if (item.kind === 'map') this.readSection(field.fields, item, section)
-      else {
-        this.#places.set(section, { line: item.line, fields: new Map() })
-        this.#reportItem(name, 'struct', item.line)
-      }
+      this.readSection(field.fields, item, section)
       return [section]
     }
-    if (field.takes === 'texts' && item.kind === 'scalar') {
-      if (isNull) this.#reportItem(name, 'string', item.line)
-      return [isNull ? '' : item.text]
+    const isNull = isYamlNull(item)
+    if (field.takes === 'texts') {
+      if (item.kind === 'scalar' && !isNull) return [item.text]
+      this.#reportType(name, 'string', item.line, 'write one text behind the “-”', !isNull)
+      return isNull ? [''] : []
     }
-    this.#reportItem(name, field.takes === 'texts' ? 'string' : 'struct', item.line, loss)
-    return []
+    this.#reportType(name, 'struct', item.line, 'write keys behind the “-”, such as “- name: …”', !isNull)
+    const empty: Section = {}
+    this.#places.set(empty, { line: item.line, fields: new Map() })
+    return isNull ? [empty] : []
   }
 
   #isExhausted(line: number): boolean {
     this.#valuesLeft -= 1
-    if (this.#valuesLeft === -1)
-      this.#report({
-        line,
-        severity: 'error',
-        kind: 'too-large',
-        message: 'the document has too many values',
-        remedy: `keep it below ${valuesMax}, those that aliases repeat included`,
-      })
+    if (this.#valuesLeft === -1) {
+      const remedy = `keep it below ${valuesMax}, those that aliases repeat included`
+      this.#report.error('too-large', line, 'the document has too many values', remedy)
+    }
     return this.#valuesLeft < 0
   }
 
-  #reportType(name: string, field: Field, node: YamlNode, line: number, more: Partial<typeof loss>): void {
-    const [type, remedy] = expectations[field.takes]
-    this.#report({
-      line,
-      severity: 'warning',
-      kind: 'wrong-type',
-      message: `incorrect type for ${goQuote(name)} (want ${type})`,
-      // Findings are logged, so never quote a password or file content.
-      remedy: /passw|content/.test(name) ? remedy : (spelling(field, node) ?? remedy),
-      ...more,
-    })
+  #reportType(name: string, type: string, line: number, remedy: string, losesValue: boolean): void {
+    this.#report.warning('wrong-type', line, `incorrect type for ${goQuote(name)} (want ${type})`, remedy, losesValue)
   }
 
-  #reportItem(name: string, type: 'string' | 'struct', line: number, more: Partial<typeof loss> = {}): void {
-    this.#report({
-      line,
-      severity: 'warning',
-      kind: 'wrong-type',
-      message: `incorrect type for ${goQuote(name)} (want ${type})`,
-      remedy: type === 'string' ? 'write one text behind the “-”' : 'write keys behind the “-”, such as “- name: …”',
-      ...more,
-    })
-  }
-
-  #reportTwice(name: string, field: Field, before: number, line: number): void {
-    const isList = field.takes === 'texts' || field.takes === 'sections'
-    const isJoined = isList || field.takes === 'section'
+  #reportTwice(name: string, { takes }: Field, before: number, line: number): void {
+    const isJoined = takes === 'texts' || takes === 'sections' || takes === 'section'
     const outcome = isJoined ? 'both are joined' : 'the last one counts'
-    this.#report({
-      line,
-      severity: 'warning',
-      kind: 'duplicate-key',
-      message: `${goQuote(name)} is already on line ${before}: ${outcome}`,
-      remedy: 'write the key once',
-      ...(!isJoined && loss),
-    })
+    const message = `${goQuote(name)} is already on line ${before}: ${outcome}`
+    this.#report.warning('duplicate-key', line, message, 'write the key once', !isJoined)
   }
 
   #reportUnknown(name: string, fields: Fields, value: YamlNode, line: number): void {
-    const warning = { line, severity: 'warning', kind: 'unknown-key' } as const
-    this.#report({ ...warning, message: `unrecognized key ${goQuote(name)}`, remedy: remedyFor(name, fields) })
-    const isNull = value.kind === 'scalar' && value.value.type === 'null'
-    if (name === 'write_files' && fields === documentFields.coreos.fields && !isNull)
-      this.#report({
-        line,
-        severity: 'info',
-        kind: 'misplaced-key',
-        message: "write_files doesn't belong under coreos",
-        remedy: 'move it to the top level',
-      })
+    this.#report.warning('unknown-key', line, `unrecognized key ${goQuote(name)}`, remedyFor(name, fields))
+    if (name === 'write_files' && fields === documentFields.coreos.fields && !isYamlNull(value)) {
+      this.#report.info('misplaced-key', line, "write_files doesn't belong under coreos", 'move it to the top level')
+    }
   }
 }
 
@@ -239,5 +198,3 @@ const isSection = (value: Value | undefined): value is Section => typeof value =
 
 const isUnset = (value: Value): boolean =>
   value === '' || value === 0 || value === false || (typeof value === 'object' && Object.keys(value).length === 0)
-
-const loss = { losesValue: true } as const

@@ -1,5 +1,5 @@
 /** Detects the format of user-data. docs/rules/cloud-config.md §2. */
-import { isJsonObject, type JsonValue } from '@cluster/go-text'
+import * as v from 'valibot'
 
 export type UserDataKind = 'empty' | 'cloud-config' | 'script' | 'ignition' | 'unrecognized'
 
@@ -9,21 +9,15 @@ export function recognizeUserData(text: string): UserDataKind {
   // Leading white space makes coreos-cloudinit ignore the document and its SSH keys; here it is only a warning (trap
   // 3).
   if (/^\s*#cloud-config[^\S\n]*(\n|$)/.test(text)) return 'cloud-config'
-  return isIgnition(text) ? 'ignition' : 'unrecognized'
+  return v.safeParse(ignitionConfig, text).success ? 'ignition' : 'unrecognized'
 }
 
-function isIgnition(text: string): boolean {
-  const json = parseJson(text)
-  if (!isJsonObject(json)) return false
-  const { ignition, ignitionVersion } = json
-  return Number.isInteger(ignitionVersion) || (isJsonObject(ignition) && typeof ignition['version'] === 'string')
-}
-
-function parseJson(text: string): JsonValue | undefined {
-  try {
-    const value: JsonValue = JSON.parse(text)
-    return value
-  } catch {
-    return undefined
-  }
-}
+/** Ignition's first specification has `ignitionVersion`, and the later ones have `ignition.version`. */
+const ignitionConfig = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.union([
+    v.object({ ignitionVersion: v.pipe(v.number(), v.integer()) }),
+    v.object({ ignition: v.object({ version: v.string() }) }),
+  ]),
+)

@@ -10,6 +10,7 @@ import {
   type Document,
   isAlias,
   isMap,
+  isNode,
   isScalar,
   isSeq,
   LineCounter,
@@ -44,12 +45,24 @@ export type YamlEntry = {
   readonly isMerged: boolean
 }
 
+export const isYamlNull = (node: YamlNode): boolean => node.kind === 'scalar' && node.value.type === 'null'
+
 export type YamlError = {
   readonly line: number
   readonly kind: 'yaml' | 'unreadable-key' | 'too-large'
   readonly message: string
   readonly remedy: string
 }
+
+/** Every scalar stays a text, and `<<` and duplicate keys are left to this module. */
+const composerOptions = {
+  version: '1.1',
+  schema: 'failsafe',
+  uniqueKeys: false,
+  merge: false,
+  resolveKnownTags: false,
+  logLevel: 'silent',
+} as const
 
 const sizeMax = 8 * 2 ** 20
 /** The YAML library recurses for each level, and much deeper nesting would crash the process. */
@@ -81,26 +94,11 @@ export function readYaml(source: string): Result<YamlNode | undefined, readonly 
   const tokens = [...new Parser(lines.addNewLine).parse(text)]
   const deep = tooDeep(tokens)
   if (deep !== undefined) return fault(deep, 'nested too deeply', `use at most ${depthMax} levels`, 'too-large')
-  const options = {
-    version: '1.1',
-    schema: 'failsafe',
-    uniqueKeys: false,
-    merge: false,
-    resolveKnownTags: false,
-  } as const
-  const [first, second] = [...new Composer({ ...options, logLevel: 'silent' }).compose(tokens)]
+  const [first, second] = [...new Composer(composerOptions).compose(tokens)]
   if (first === undefined) return ok(undefined)
-  const errors = [...first.errors, ...(second?.errors ?? []).filter(({ code }) => code === 'UNEXPECTED_TOKEN')]
-  if (errors.length > 0)
-    return err(
-      errors.slice(0, 1).map(({ code, message, pos }) => ({
-        line: lines.linePos(pos[0]).line,
-        kind: 'yaml' as const,
-        message,
-        remedy: remedies[code] ?? 'correct the line, or the one above it',
-      })),
-    )
-  return new TreeBuilder(first, text, lines).build()
+  const error = first.errors[0] ?? second?.errors.find(({ code }) => code === 'UNEXPECTED_TOKEN')
+  if (error === undefined) return new TreeBuilder(first, text, lines).build()
+  return fault(error.pos[0], error.message, remedies[error.code] ?? 'correct the line, or the one above it')
 }
 
 const remedies: Readonly<Record<string, string>> = {
@@ -161,7 +159,7 @@ class TreeBuilder {
   }
 
   #lineOf(node: unknown, otherwise: number): number {
-    const range = isScalar(node) || isMap(node) || isSeq(node) || isAlias(node) ? node.range : undefined
+    const range = isNode(node) ? node.range : undefined
     return range == null ? otherwise : this.#lines.linePos(range[0]).line
   }
 
@@ -202,13 +200,10 @@ class TreeBuilder {
     const key = this.#node(keyNode, line)
     if (isMerge) this.#merge(entries, value, line)
     else if (key.kind === 'scalar') entries.push({ key: key.text, line, value, isMerged: false })
-    else
-      this.#fault(
-        line,
-        'a list or a map cannot be a key',
-        'fill in the template if this is one, or put the text in quotes',
-        'unreadable-key',
-      )
+    else {
+      const remedy = 'fill in the template if this is one, or put the text in quotes'
+      this.#fault(line, 'a list or a map cannot be a key', remedy, 'unreadable-key')
+    }
   }
 
   #merge(entries: YamlEntry[], from: YamlNode, line: number): void {
