@@ -1,0 +1,233 @@
+/** The state of the fake systemd's machine, and the lifecycle of its units: jobs, starts, stops and exits. */
+import type { Clock } from '@cluster/prelude'
+import type { UnitEvaluation } from '@cluster/unit-file'
+import {
+  createChangeHub,
+  createFencer,
+  createJobQueue,
+  describeCondition,
+  hasEnded,
+  type LoadableUnit,
+  noRelations,
+  SystemdError,
+  serviceAlreadyActive,
+  triggerNotLoaded,
+  type UnitDefinition,
+  type UnitExit,
+  type UnitGraph,
+  unitTypeOf,
+} from '@cluster/unit-manager'
+
+export type FakeUnit = {
+  file: LoadableUnit
+  /** The unit file as of the last reload; undefined before the first one. */
+  read: ReadFile | undefined
+  activeState: string
+  subState: string
+  result: string
+  mainPid: number | undefined
+  invocationId: string | undefined
+  exit: UnitExit | undefined
+  wasStopped: boolean
+  unmetCondition: string | undefined
+}
+
+export type ReadFile = {
+  readonly hash: string
+  readonly evaluation: UnitEvaluation
+  /** Absent if the unit file fails to load. */
+  readonly definition?: UnitDefinition | undefined
+}
+
+export type FakeMachine = ReturnType<typeof createFakeMachine>
+
+/** Creates a machine without units. Fencing deadlines are measured on `clock`. */
+export function createFakeMachine(clock: Clock) {
+  const units = new Map<string, FakeUnit>()
+  /** The paths of the host's own units, by name. */
+  const machineUnits = new Map<string, string>()
+  const hub = createChangeHub()
+  const calls: string[] = []
+  /** The log of each unit's current or last invocation. */
+  const logs = new Map<string, string[]>()
+  /** For each injected fault, the names of the units that have it. */
+  const faults = {
+    failNextStart: new Set<string>(),
+    refuse: new Set<string>(),
+    slowStart: new Set<string>(),
+    slowStop: new Set<string>(),
+    refuseStop: new Set<string>(),
+  }
+  const bus = { isConnected: true }
+  const stopWaiters = new Set<() => void>()
+  let graph: UnitGraph = new Map()
+  let invocations = 0
+
+  const jobs = createJobQueue({
+    graph: () => graph,
+    activeStateOf: (name) => (machineUnits.has(name) ? 'active' : (units.get(name)?.activeState ?? 'inactive')),
+    problemOf: (name) => (machineUnits.has(name) ? undefined : units.get(name)?.read?.evaluation.loadError),
+    begin: (name, phase) => {
+      const unit = units.get(name)
+      if (unit === undefined) return void jobs.finish(name, 'failed')
+      if (phase === 'start') launch(name, unit)
+      else halt(name, unit)
+    },
+    onFinished: (name) => {
+      hub.announce([name])
+      wakeStopWaiters()
+    },
+  })
+
+  const fencer = createFencer({
+    clock,
+    hasEnded: (name) => hasEnded(requireUnit(name).activeState),
+    stop: (name) => jobs.ask(name, 'stop'),
+    kill: (name) => end(name, requireUnit(name), { kind: 'killed', signal: 9 }),
+  })
+
+  function change(name: string, unit: FakeUnit, to: Partial<FakeUnit>): void {
+    const was = unit.activeState
+    Object.assign(unit, to)
+    hub.announce([name])
+    if (unit.activeState !== was) {
+      jobs.changed(name, { was, is: unit.activeState, hasFailed: unit.activeState === 'failed' })
+    }
+    wakeStopWaiters()
+  }
+
+  function wakeStopWaiters(): void {
+    for (const wake of [...stopWaiters]) wake()
+  }
+
+  /**
+   * Runs a start, from a job or from outside: checks the conditions and the triggered unit, then activates the unit.
+   */
+  function launch(name: string, unit: FakeUnit): void {
+    const definition = unit.read?.definition
+    if (definition === undefined) return void jobs.finish(name, 'invalid')
+    if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
+    const unmet = [...definition.conditions, ...definition.asserts].find(
+      ({ parameter, negate }) => parameter.startsWith('/nonexistent') !== negate,
+    )
+    change(name, unit, { unmetCondition: unmet === undefined ? undefined : describeCondition(unmet) })
+    if (unmet !== undefined) return void jobs.finish(name, definition.asserts.includes(unmet) ? 'assert' : 'skipped')
+    const refusal = triggerRefusal(name, unit.read?.evaluation, { units, machineUnits })
+    if (refusal !== undefined) return void jobs.finish(name, 'failed', refusal)
+    invocations += 1
+    const invocationId = invocations.toString(16).padStart(32, '0')
+    logs.delete(name)
+    change(name, unit, { invocationId, exit: undefined, wasStopped: false, result: 'success' })
+    const start = startOf(name, definition)
+    if (faults.failNextStart.delete(name)) return void end(name, unit, { kind: 'exited', status: 1 })
+    if (start.failure !== undefined) return void end(name, unit, start.failure)
+    const mainPid = unitTypeOf(name) === 'service' ? 1000 + invocations : undefined
+    if (faults.slowStart.has(name)) change(name, unit, { activeState: 'activating', subState: 'start', mainPid })
+    else settle(name, unit, definition, mainPid)
+  }
+
+  /** Completes a start: the unit is active, or a oneshot has finished. */
+  function settle(name: string, unit: FakeUnit, definition: UnitDefinition, mainPid: number | undefined): void {
+    const { activeState, subState, hasProcess } = startOf(name, definition)
+    if (hasProcess) return void change(name, unit, { activeState, subState, mainPid })
+    const exit = mainPid === undefined ? undefined : ({ kind: 'exited', status: 0 } as const)
+    // The job stays queued until it observes that the unit has started.
+    change(name, unit, { activeState: 'activating', subState: 'start' })
+    change(name, unit, { activeState, subState, exit, mainPid: undefined })
+  }
+
+  /** @param failure how the main process ended, if that caused the failure */
+  function end(name: string, unit: FakeUnit, failure: UnitExit | undefined): void {
+    const before = unit.activeState
+    if (hasEnded(before)) change(name, unit, { activeState: 'activating', subState: 'start' })
+    const exit = failure ?? (unitTypeOf(name) === 'service' ? { kind: 'exited', status: 0 } : undefined)
+    const result = failure === undefined ? 'success' : failure.kind === 'killed' ? 'signal' : 'exit-code'
+    const states = failure === undefined ? { activeState: 'inactive', subState: 'dead' } : hasFailed
+    change(name, unit, { ...states, result, exit, mainPid: undefined })
+  }
+
+  function halt(name: string, unit: FakeUnit): void {
+    if (faults.refuseStop.has(name)) return void jobs.finish(name, 'failed')
+    unit.wasStopped = true
+    if (faults.slowStop.has(name)) change(name, unit, { activeState: 'deactivating', subState: 'stop-sigterm' })
+    else end(name, unit, undefined)
+  }
+
+  function requireUnit(name: string): FakeUnit {
+    const unit = units.get(name)
+    if (unit === undefined) throw new SystemdError('systemd/refused', `Unit ${name} not found.`)
+    return unit
+  }
+
+  /** Rebuilds the dependency graph after units were read, added or removed. */
+  function updateGraph(): void {
+    graph = new Map([
+      ...[...units].map(([name, { read }]) => [name, read?.definition?.relations ?? noRelations] as const),
+      ...[...machineUnits.keys()].map((name) => [name, noRelations] as const),
+    ])
+  }
+
+  const state = { units, machineUnits, hub, calls, logs, faults, bus, stopWaiters, jobs, fencer }
+  return { ...state, launch, settle, end, requireUnit, updateGraph, wakeStopWaiters }
+}
+
+type Units = { readonly units: ReadonlyMap<string, FakeUnit>; readonly machineUnits: ReadonlyMap<string, string> }
+
+/** The reason why a timer, path or socket cannot start now, if there is one. */
+function triggerRefusal(
+  name: string,
+  evaluation: UnitEvaluation | undefined,
+  { units, machineUnits }: Units,
+): string | undefined {
+  const triggered = evaluation === undefined ? undefined : triggeredBy(name, evaluation)
+  if (triggered === undefined || machineUnits.has(triggered)) return undefined
+  const other = units.get(triggered)
+  if (other?.read?.definition === undefined) return triggerNotLoaded(triggered)
+  return unitTypeOf(name) === 'socket' && !hasEnded(other.activeState) ? serviceAlreadyActive(triggered) : undefined
+}
+
+const hasFailed = { activeState: 'failed', subState: 'failed' } as const
+
+/** The unit that a timer, path or socket triggers; none for a socket with `Accept=yes`. */
+function triggeredBy(name: string, { settings }: UnitEvaluation): string | undefined {
+  const type = unitTypeOf(name)
+  const setting = new Map([
+    ['timer', 'Timer.Unit'],
+    ['path', 'Path.Unit'],
+    ['socket', 'Socket.Service'],
+  ]).get(type)
+  if (setting === undefined || /^(?:yes|true|on|1)$/.test(settings.get('Socket.Accept')?.at(-1) ?? '')) return undefined
+  return settings.get(setting)?.at(-1) ?? `${name.slice(0, -type.length)}service`
+}
+
+type Start = {
+  readonly activeState: string
+  readonly subState: string
+  readonly hasProcess: boolean
+  /** The exit of the main process when the start fails. */
+  readonly failure?: UnitExit | undefined
+}
+
+const ended = { activeState: 'inactive', subState: 'dead', hasProcess: false } as const
+
+function startOf(name: string, definition: UnitDefinition): Start {
+  if (definition.kind === 'service') {
+    const { rules, commands } = definition.service
+    const [command] = commands.ExecStart
+    if (command?.path.startsWith('/nonexistent/')) return { ...ended, failure: { kind: 'exited', status: 203 } }
+    if (rules.type !== 'oneshot') return { activeState: 'active', subState: 'running', hasProcess: true }
+    if (/^(?:\/usr)?\/bin\/false$/.test(command?.path ?? ''))
+      return { ...ended, failure: { kind: 'exited', status: 1 } }
+    return rules.remainAfterExit ? { activeState: 'active', subState: 'exited', hasProcess: false } : ended
+  }
+  return { activeState: 'active', subState: subStates.get(unitTypeOf(name)) ?? 'active', hasProcess: false }
+}
+
+/** The sub-state of an active unit, for unit types without a process. */
+const subStates: ReadonlyMap<string, string> = new Map([
+  ['socket', 'listening'],
+  ['timer', 'waiting'],
+  ['path', 'waiting'],
+  ['automount', 'waiting'],
+  ['mount', 'mounted'],
+])

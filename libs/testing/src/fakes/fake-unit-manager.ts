@@ -1,0 +1,186 @@
+/** The `UnitManager` of the fake systemd. */
+import { anyMachine, atMostOneOfText, evaluateUnit } from '@cluster/unit-file'
+import {
+  hasEnded,
+  type LoadableUnit,
+  logTailOf,
+  nameTaken,
+  readDefinition,
+  requireManageableName,
+  SystemdError,
+  type UnitManager,
+  type UnitRuntime,
+  unitTypeOf,
+} from '@cluster/unit-manager'
+
+import type { FakeMachine, FakeUnit, ReadFile } from './fake-machine.ts'
+
+/** Opens a manager on the machine. Closing it leaves the units running. */
+export function openFakeUnitManager(machine: FakeMachine): UnitManager {
+  const { units, hub, calls, logs, faults, bus, fencer, requireUnit } = machine
+  const closed = new AbortController()
+
+  function requireOpen(): void {
+    if (closed.signal.aborted) throw new SystemdError('systemd/unavailable', 'this unit manager was closed')
+  }
+
+  function requireConnection(): void {
+    requireOpen()
+    if (!bus.isConnected)
+      throw new SystemdError('systemd/unavailable', 'there is no bus', { hint: 'reconnect the fake' })
+  }
+
+  /** Wraps a call about one unit: it is recorded, and fails like D-Bus or as the test demands. */
+  const unitCall =
+    <Rest extends unknown[]>(verb: string, act: (machine: FakeMachine, name: string, ...rest: Rest) => unknown) =>
+    async (name: string, ...rest: Rest): Promise<void> => {
+      requireConnection()
+      requireManageableName(name)
+      calls.push(`${verb} ${name}`)
+      if (faults.refuse.has(name) && verb !== 'unload') {
+        throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd refused: told to by the test`)
+      }
+      const pending = act(machine, name, ...rest)
+      if (pending instanceof Promise) await pending
+    }
+
+  return {
+    list: async () => {
+      requireConnection()
+      return new Map([...units.keys()].sort().map((name) => [name, fakeRuntimeOf(machine, name, requireUnit(name))]))
+    },
+    load: unitCall('load', load),
+    unload: unitCall('unload', unload),
+    reload: async () => {
+      requireConnection()
+      calls.push('reload')
+      for (const [name, unit] of units) if (unit.read?.hash !== unit.file.hash) unit.read = readFile(name, unit.file)
+      machine.updateGraph()
+      hub.announce(units.keys())
+    },
+    start: unitCall('start', (_machine, name) => run(machine, name, 'start')),
+    restart: unitCall('restart', (_machine, name) => run(machine, name, 'restart')),
+    stop: unitCall('stop', stop),
+    setFencingDeadline: async (name, permit) => {
+      requireOpen()
+      fencer.setDeadline(name, permit)
+    },
+    lastLines: async (name, invocationId) => {
+      requireOpen()
+      const lines = units.get(name)?.invocationId === invocationId ? (logs.get(name) ?? []) : []
+      return logTailOf(lines.map((message) => ({ message })))
+    },
+    changes: (signal) => hub.listen(signal, closed.signal),
+    [Symbol.asyncDispose]: async () => closed.abort(),
+  }
+}
+
+function load({ units, machineUnits, fencer, hub }: FakeMachine, name: string, file: LoadableUnit): void {
+  const path = machineUnits.get(name)
+  if (path !== undefined) throw nameTaken(name, path)
+  const [, install = ''] = /^\s*\[Install\]([^[]*)/m.exec(file.text) ?? []
+  if (install.includes('=') && !/^\s*(?:WantedBy|RequiredBy|Also|Alias)\s*=/m.test(install)) {
+    throw new SystemdError('systemd/refused', `enabling ${name}: the unit carries no install information`)
+  }
+  const unit = units.get(name)
+  if (unit !== undefined) unit.file = file
+  else units.set(name, { file, read: undefined, ...neverRan })
+  fencer.define(name, atMostOneOfText(name, file.text))
+  hub.announce([name])
+}
+
+function run({ machineUnits, jobs, requireUnit }: FakeMachine, name: string, verb: 'start' | 'restart'): void {
+  const unit = requireUnit(name)
+  const path = machineUnits.get(name)
+  if (path !== undefined) throw nameTaken(name, path)
+  if (unit.read === undefined) {
+    throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd has not read the unit: reload first`)
+  }
+  jobs.ask(name, verb)
+}
+
+function stop({ units, machineUnits, jobs }: FakeMachine, name: string): void {
+  const definition = units.get(name)?.read?.evaluation
+  if (definition === undefined || machineUnits.has(name)) return
+  if (/^(?:yes|true|on|1)$/.test(definition.settings.get('Unit.RefuseManualStop')?.at(-1) ?? '')) {
+    throw new SystemdError(
+      'systemd/refused',
+      `stop of ${name}: Operation refused, unit ${name} may be requested by dependency only (it is configured to refuse manual start/stop).`,
+    )
+  }
+  jobs.ask(name, 'stop')
+}
+
+async function unload(machine: FakeMachine, name: string): Promise<void> {
+  const { units, machineUnits, jobs, stopWaiters, fencer, logs, hub } = machine
+  const unit = units.get(name)
+  if (unit === undefined) return
+  stop(machine, name)
+  if (!machineUnits.has(name)) {
+    while (units.get(name) === unit && !hasEnded(unit.activeState)) {
+      if (jobs.of(name) === undefined) {
+        throw new SystemdError('systemd/refused', `${name} is still up: its stop failed`)
+      }
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          stopWaiters.delete(wake)
+          resolve()
+        }
+        stopWaiters.add(wake)
+      })
+    }
+  }
+  if (units.get(name) !== unit) return
+  units.delete(name)
+  fencer.define(name, undefined)
+  logs.delete(name)
+  machine.updateGraph()
+  jobs.forget(name)
+  hub.announce([name])
+}
+
+/** The state of a unit, as `UnitManager.list` reports it. */
+export function fakeRuntimeOf({ machineUnits, jobs, fencer }: FakeMachine, name: string, unit: FakeUnit): UnitRuntime {
+  const takenBy = machineUnits.get(name)
+  if (takenBy !== undefined) {
+    const problem = nameTaken(name, takenBy).message
+    return { loadState: 'error', activeState: 'inactive', subState: 'dead', hash: unit.file.hash, problem, takenBy }
+  }
+  const problem = unit.read?.evaluation.loadError ?? jobs.failureReasonOf(name)
+  const job = jobs.lastRequested(name)
+  return {
+    loadState: unit.read?.evaluation.loadState ?? 'loaded',
+    activeState: unit.activeState,
+    subState: unit.subState,
+    hash: unit.file.hash,
+    ...(typesWithResult.has(unitTypeOf(name)) && { result: unit.result }),
+    problem,
+    mainPid: unit.mainPid,
+    invocationId: unit.invocationId,
+    job,
+    exit: unit.exit,
+    ...(unit.wasStopped && hasEnded(unit.activeState) && { wasStopped: true }),
+    unmetCondition: unit.unmetCondition,
+    atMostOne: fencer.stateOf(name),
+  }
+}
+
+const neverRan = {
+  activeState: 'inactive',
+  subState: 'dead',
+  result: 'success',
+  mainPid: undefined,
+  invocationId: undefined,
+  exit: undefined,
+  wasStopped: false,
+  unmetCondition: undefined,
+} as const
+
+const typesWithResult: ReadonlySet<string> = new Set(['service', 'socket', 'timer', 'path', 'mount', 'automount'])
+
+const readFile = (name: string, { text, hash }: LoadableUnit): ReadFile => {
+  const evaluation = evaluateUnit(text, { unitName: name })
+  return evaluation.loadState === 'loaded'
+    ? { hash, evaluation, definition: readDefinition(evaluation, text, anyMachine) }
+    : { hash, evaluation }
+}
