@@ -27,7 +27,7 @@ export type ChangeContext = {
   readonly run: RunProgram
   /** Downloads a URL as text. @throws if the download fails */
   readonly get: (url: string) => Promise<string>
-  /** Where scripts are kept. */
+  /** The directory in which user-data scripts are stored. */
   readonly workspace: string
   /** Whether this run has changed anything. A service is restarted only if it has. */
   readonly hasChanged: boolean

@@ -72,7 +72,7 @@ coreos:
       command: start
 `
 
-it('cloudinit: applies a document, goes on behind what fails, and has nothing to do the second time', async () => {
+it('cloudinit: applies a document, continues after a failed step, and changes nothing on a second run', async () => {
   expect(await cloudinit('--dry-run', document(web))).toMatchObject({
     exit: 0,
     stdout: 'write /etc/web.conf\nstart missing.service\nstart web.service\n',
@@ -142,7 +142,7 @@ it('cloudinit: has the version of its package', async () => {
   expect((await cloudinit('--version')).stdout).toBe(`cloudinit ${version}, as coreos-cloudinit v1.14.0\n`)
 })
 
-it('cloudinit: a config drive and a metadata service know more than the document', async () => {
+it('cloudinit: applies the metadata of a config drive and of a metadata service', async () => {
   mkdirSync(`${folder}/drive/openstack/latest`, { recursive: true })
   writeFileSync(`${folder}/drive/openstack/latest/user_data`, '#cloud-config\n{}\n')
   writeFileSync(
@@ -171,7 +171,7 @@ it('cloudinit: a config drive and a metadata service know more than the document
   }
 })
 
-it('cloudinit: the keys of core come when the user is there, and all in one step', async () => {
+it('cloudinit: writes all SSH keys of core in one step, after the user is created', async () => {
   mkdirSync(`${folder}/drive/openstack/latest`, { recursive: true })
   writeFileSync(`${folder}/drive/openstack/latest/meta_data.json`, '{"public_keys":{"a":"ssh-rsa A\\n"}}')
   writeFileSync(
@@ -184,13 +184,13 @@ it('cloudinit: the keys of core come when the user is there, and all in one step
   )
 })
 
-it('cloudinit: that one unit is started does not restart another', async () => {
+it('cloudinit: starting one unit does not restart another', async () => {
   active.add('b.service')
   const units = 'coreos:\n  units: [{name: a.service, command: start}, {name: b.service, command: restart}]\n'
   expect((await cloudinit(document(units))).stdout).toBe('start a.service\n')
 })
 
-it('cloudinit: a section that is taken out takes its file along, but a document that is gone takes nothing', async () => {
+it('cloudinit: removes the file of a deleted section, but nothing if the whole document is missing', async () => {
   const path = '/etc/systemd/system/a.service.d/1.conf'
   const from = document('coreos: {units: [{name: a.service, drop_ins: [{name: 1.conf, content: "[Unit]"}]}]}\n')
   expect((await cloudinit(from)).stdout).toBe(`write ${path}\nreload systemd\n`)
@@ -212,7 +212,7 @@ it("cloudinit: does not follow a user's link to other folders", async () => {
   expect(existsSync(`${folder}/etc/a`)).toBe(false)
 })
 
-it('cloudinit: a script keeps its bytes, also those that are no text, and is for root alone', async () => {
+it('cloudinit: stores a script byte for byte, readable only by root', async () => {
   const script = Buffer.from('#!/bin/sh\nexit\n\xff\x00\x80', 'latin1')
   writeFileSync(`${folder}/doc`, script)
   expect((await cloudinit(`--from-file=${folder}/doc`)).exit).toBe(0)

@@ -30,7 +30,7 @@ export type FindingKind =
   /** A lint error in the text of a unit. */
   | 'unit'
 
-/** One thing that is wrong with a document. */
+/** An error, warning or note about a document. */
 export type CloudConfigFinding = {
   /** 1-based. */
   readonly line: number

@@ -44,7 +44,7 @@ describe('a document with an error has a finding on its line, and no steps', () 
   })
 })
 
-describe('what has no effect, or another than it seems, is a warning', () => {
+describe('a setting with no effect or a surprising one is a warning', () => {
   it.each([
     ['a key that comes twice', 'hostname: a\nhostname: b\n', 3, 'duplicate-key'],
     ['a key of another place', 'units: []\n', 2, 'unknown-key'],
@@ -62,7 +62,7 @@ it('the text of a unit is linted, line by line', () => {
   expect(findingsOf(`${unit}name: web.service\n${content}`)).toEqual([{ line: 7, severity: 'warning', kind: 'unit' }])
 })
 
-it('an unknown key is told with its place or the word that was meant', () => {
+it('the remedy for an unknown key names its section or the nearest key', () => {
   const { findings } = planCloudConfig('#cloud-config\nfleet: {}\nhostnme: a\ncoreos: {users: []}\n')
   expect(findings.map(({ remedy }) => remedy)).toEqual([
     'move it under coreos:',
@@ -89,7 +89,7 @@ it('a drop-in from write_files counts before its unit is restarted', () => {
   expect(steps.map(describeStep)).toEqual([`write ${file}`, 'reload systemd', 'restart docker.service'])
 })
 
-it('a password is in no argument', () => {
+it('a password never appears in command arguments', () => {
   const { steps } = planCloudConfig('#cloud-config\nusers:\n  - name: mia\n    passwd: $6$x\n')
   expect(steps).toEqual([
     { kind: 'add-user', user: 'mia', arguments: ['--password', '*', '--create-home', 'mia'] },
@@ -97,7 +97,7 @@ it('a password is in no argument', () => {
   ])
 })
 
-it('packed files need gunzip', () => {
+it('gzipped files need gunzip', () => {
   const packed = 'H4sIAAAAAAAAA8tIzcnJ5wIAIDA6NgYAAAA='
   const document = `#cloud-config\nwrite_files:\n  - path: /a\n    encoding: gz+b64\n    content: ${packed}\n`
   expect(planCloudConfig(document).steps).toEqual([])

@@ -20,7 +20,7 @@ import { isYamlNull, readYaml } from './yaml-tree.ts'
 
 /** The facts about the target machine that planning needs. */
 export type Machine = {
-  /** For `$private_ipv4` and its like. */
+  /** The values of `$private_ipv4` and the other address variables. */
   readonly addresses?: Addresses | undefined
   readonly hostname?: string | undefined
   /** Names of the users that exist. Default: root and core. */

@@ -11,11 +11,11 @@ export type Step =
   /** Like `authorize-keys`, with keys fetched from a URL that returns a JSON list of `{"key": …}`. */
   | { readonly kind: 'import-keys'; readonly user: string; readonly label: string; readonly url: string }
   | WriteFile
-  /** Whatever is at the path becomes a link to /dev/null. */
+  /** Replaces the path by a symlink to /dev/null. */
   | { readonly kind: 'mask-unit'; readonly unit: string; readonly path: string }
   /** The path is removed if it is an empty file or leads to /dev/null. */
   | { readonly kind: 'unmask-unit'; readonly unit: string; readonly path: string }
-  /** `isRuntime`: until the next boot. */
+  /** With `isRuntime`, the unit is enabled only until the next boot. */
   | { readonly kind: 'enable-unit'; readonly unit: string; readonly isRuntime: boolean }
   | { readonly kind: 'reload-systemd' }
   | { readonly kind: 'command-unit'; readonly command: UnitCommand; readonly unit: string }

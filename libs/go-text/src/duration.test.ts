@@ -33,7 +33,7 @@ it.each([
   [90_061_500, '25h1m1.5s'],
 ])('%d ms is written %s', (ms, text) => expect(renderGoDuration(ms)).toBe(text))
 
-it('reads what it writes', () =>
+it('round-trips', () =>
   fc.assert(
     fc.property(fc.integer({ min: -1e12, max: 1e12 }), (ms) => {
       expect(parseGoDuration(renderGoDuration(ms))).toBe(ms)

@@ -12,7 +12,7 @@ import {
 } from './parse-json.ts'
 
 describe('JSON as Go reads it', () => {
-  it('is what JSON.parse makes of it', () => {
+  it('gives the same value as JSON.parse', () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         const parsed = parseGoJson(byteStringOf(text))
@@ -21,7 +21,7 @@ describe('JSON as Go reads it', () => {
     )
   })
 
-  it('is what JSON.parse takes, and nothing else', () => {
+  it('accepts exactly the texts that JSON.parse accepts', () => {
     const takes = (text: string): boolean => {
       try {
         JSON.parse(text)
@@ -65,7 +65,7 @@ describe('JSON as Go reads it', () => {
     expect(parseGoJson(nested(10_001))).toEqual({ ok: false, error: 'exceeded max depth' })
   })
 
-  it('replaces what is no UTF-8 and half of a surrogate pair, and keeps a byte order mark', () => {
+  it('replaces invalid UTF-8 and lone surrogates, and keeps a byte order mark', () => {
     const text = parseGoJson('["\xff","\\ud800x","\\ud83d\\ude00","\xef\xbb\xbfa"]')
     expect(text.ok && plainValue(text.value)).toEqual(['\ufffd', '\ufffdx', '😀', '\ufeffa'])
   })
@@ -85,7 +85,7 @@ it.each([
   ['{"a":-', 'unexpected EOF'],
   ['nul', 'unexpected EOF'],
   ['[1 2', "invalid character '2' after array element"],
-])('what a stream lacks is told in the words of a stream: %j', (text, error) =>
+])('truncated input gives the error of json.Decoder: %j', (text, error) =>
   expect(parseFirstGoJson(text)).toEqual({ ok: false, error }),
 )
 
@@ -111,8 +111,8 @@ describe('fields', () => {
     ['{"sizes":{}}', { found: 'object', field: 'sizes', wanted: '[]string' }],
     ['{"sizes":["a",true]}', { found: 'bool', field: 'sizes', wanted: 'string' }],
     ['[]', { found: 'array', field: '', wanted: 'T' }],
-  ])('that do not fit are told: %s', (json, misfit) => expect(read(json).misfit).toEqual(misfit))
+  ])('of the wrong type are reported: %s', (json, misfit) => expect(read(json).misfit).toEqual(misfit))
 })
 
-it('names are the same in any case, and with the two letters that look like others', () =>
+it('names are case-folded, including the long s and the Kelvin sign', () =>
   expect(['NAME', 'li\u017ft', 'networ\u212a'].map(foldGoName)).toEqual(['name', 'list', 'network']))

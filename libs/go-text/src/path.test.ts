@@ -10,5 +10,5 @@ it.each([
   ['/a/..', '/'],
 ])('%s is clean as %s', (path, clean) => expect(cleanGoPath(path)).toBe(clean))
 
-it('a redirect shows its place without harm', () =>
+it('a redirect escapes its location for HTML', () =>
   expect(renderGoRedirect('/a?x=<">&\'')).toBe('<a href="/a?x=&lt;&#34;&gt;&amp;&#39;">Moved Permanently</a>.\n\n'))

@@ -41,7 +41,7 @@ function goEscape(char: string, quote: string): string {
   // Go's IsPrint: letters, marks, numbers, punctuation, symbols, and of all blanks only the ASCII one.
   if (char === ' ' || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(char)) return char
   if (code < 0x20 || code === 0x7f) return `\\x${hex(code, 2)}`
-  // A byte that is no UTF-8, which texts of unit files keep as a lone surrogate.
+  // A lone surrogate stands for an invalid UTF-8 byte, as in the text of unit files.
   if (code >= 0xdc80 && code <= 0xdcff) return `\\x${hex(code - 0xdc00, 2)}`
   return code > 0xffff ? `\\U${hex(code, 8)}` : `\\u${hex(code, 4)}`
 }

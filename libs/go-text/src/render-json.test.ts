@@ -10,7 +10,7 @@ it.each([
   ['\u2028ü\x7f', '"\\u2028ü\x7f"'],
 ])('Go writes %j as %s', (text, json) => expect(renderGoJson(text)).toBe(json))
 
-it('is read again as what was written', () =>
+it('round-trips through JSON.parse', () =>
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const json: Parameters<typeof renderGoJson>[0] = JSON.parse(JSON.stringify(value))
@@ -21,5 +21,5 @@ it('is read again as what was written', () =>
 it('leaves out members that are undefined', () =>
   expect(renderGoJson({ b: undefined, a: [1, null] })).toBe('{"a":[1,null]}'))
 
-it('tells objects from the rest', () =>
+it('distinguishes objects from other values', () =>
   expect([{}, [], null, 'x', undefined].map(isJsonObject)).toEqual([true, false, false, false, false]))

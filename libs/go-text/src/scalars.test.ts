@@ -5,7 +5,7 @@ it.each([
   [['1', 't', 'T', 'true', 'TRUE', 'True'], true],
   [['0', 'f', 'F', 'false', 'FALSE', 'False'], false],
   [['', 'yes', 'tRue', ' true', '01'], undefined],
-])('%j as a switch is %s', (texts, value) => expect(texts.map(parseGoBoolean)).toEqual(texts.map(() => value)))
+])('%j as a boolean is %s', (texts, value) => expect(texts.map(parseGoBoolean)).toEqual(texts.map(() => value)))
 
 it.each([
   ['12', 12n],

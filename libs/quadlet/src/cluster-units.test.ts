@@ -22,7 +22,7 @@ const beside = new Map<string, LocalFile>([
   ['web.env', { kind: 'text', text: 'A=1\n' }],
 ])
 
-it('containers: the files of a folder become units that follow one of them, which goes where all can run', () => {
+it('containers: the units of a directory follow one leader, which has the requirements of all', () => {
   const draft = draftQuadlet(setOf(shop))
   expect(draft.beside).toEqual(['pages', 'web.env'])
   const { units, problems } = finishQuadlet(draft, beside)
@@ -43,7 +43,7 @@ it('containers: the files of a folder become units that follow one of them, whic
   expect(units[3]?.text).not.toContain('Requires=shop-files.service')
 })
 
-it('containers: a file alone brings what it needs and nothing else', () => {
+it('containers: a single file includes only its dependencies', () => {
   const draft = draftQuadlet(setOf({ ...shop, 'other.container': '[Container]\nImag=x\n' }, 'db.container'))
   const { units, problems } = finishQuadlet(draft, new Map())
   expect(problems).toEqual([])
@@ -54,13 +54,13 @@ it('containers: a file alone brings what it needs and nothing else', () => {
   ])
 })
 
-it('containers: one on every machine takes the others along', () => {
+it('containers: one global unit makes the others global too', () => {
   const files = { ...shop, 'db.container': `${shop['db.container']}[X-Fleet]\nGlobal=true\n` }
   const { units } = finishQuadlet(draftQuadlet(setOf(files, 'db.container')), new Map())
   expect(units.map(({ text }) => text.match(/^(Global|MachineOf)=.*$/gm))).toEqual(units.map(() => ['Global=true']))
 })
 
-it('containers: a folder that keeps away from others of its kind does not keep away from itself', () => {
+it('containers: a Conflicts= glob does not make the units of a directory conflict with each other', () => {
   const files = {
     ...shop,
     'db.container': `${shop['db.container']}[X-Fleet]\nConflicts=d*.service\nConflicts=x.service\n`,
@@ -69,13 +69,13 @@ it('containers: a folder that keeps away from others of its kind does not keep a
   expect(units[0]?.text.match(/^Conflicts=.*$/gm)).toEqual(['Conflicts=x.service'])
 })
 
-it('containers: a file that is missing beside them is told with its line, and there are no units', () => {
+it('containers: a missing local file is reported with its line, and there are no units', () => {
   const { units, problems } = finishQuadlet(draftQuadlet(setOf(shop)), new Map([['pages', { kind: 'folder' }]]))
   expect(units).toEqual([])
   expect(problems).toMatchObject([{ path: 'web.container', line: 5, message: 'web.env is not in the folder' }])
 })
 
-it('containers: a path with a blank comes along', () => {
+it('containers: a path with a space is shipped', () => {
   const files = { 'web.container': '[Container]\nImage=docker.io/library/nginx\nVolume=./my pages:/www\n' }
   const draft = draftQuadlet(setOf(files))
   expect(draft.beside).toEqual(['my pages'])
@@ -110,7 +110,7 @@ it.each([
   ).toEqual(names)
 })
 
-it('containers: what is built of the folder takes all of it along', () => {
+it('containers: a build context ships the whole directory', () => {
   const files = { 'own.build': '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit\n' }
   expect(draftQuadlet(setOf(files)).beside).toEqual(['.'])
 })

@@ -75,7 +75,7 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
     ordered.add(service)
   }
   for (const service of all) if (only === undefined || service.path === only) visit(service.name)
-  // The set grows while it is walked.
+  // Also include the units that these start. `ordered` grows during the loop.
   for (const { text } of ordered) {
     const starts = optionsOfText(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
     for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit(name)
@@ -143,7 +143,7 @@ function withFiles(
   found: ReadonlyMap<string, LocalFile>,
 ): readonly QuadletUnit[] {
   if (set.only !== undefined && found.size === 0) return services
-  // Each instance of a template has its own, so that they can run on different machines.
+  // Each instance of a template gets its own files unit, so that they can run on different machines.
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
   const writer = { name, text: `[Unit]\nDescription=Files of ${set.name}\n\n${filesService(placeOf(set), found)}` }
   // The hash changes the unit's text when the files change, so `start --replace` restarts it and waits for it.

@@ -93,7 +93,7 @@ function network(unit: Unit, line: Line): readonly string[] {
   return ['--network', `container:${container}`]
 }
 
-/** An image by its name, or by the file that pulls or builds it. */
+/** The image name of a key. A reference to an `.image` or `.build` file is resolved. */
 export function image(unit: Unit, key = 'Image'): string {
   const name = lastValue(unit, key)
   if (/\.(?:image|build)$/.test(name)) {

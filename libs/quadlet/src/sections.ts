@@ -4,7 +4,7 @@
  */
 import { fileError, type QuadletProblem } from './problem.ts'
 
-/** An assignment; without a key a comment or an empty line, whose text is `value`. */
+/** An assignment. A comment or empty line has no key, and its text is in `value`. */
 export type Line = {
   readonly key?: string | undefined
   readonly value: string
@@ -69,7 +69,7 @@ export function readSections(path: string, text: string, sections: Section[]): r
 export const findSection = (sections: readonly Section[], name: string): Section | undefined =>
   sections.find((section) => section.name === name)
 
-/** The section of that name; a new one comes last. */
+/** Returns the named section, after appending it if it is missing. */
 export function ensureSection(sections: Section[], name: string): Section {
   const found = findSection(sections, name)
   if (found !== undefined) return found

@@ -52,7 +52,7 @@ it('a service needs those that make its volume, network, image and pod', () => {
   })
 })
 
-it('what needs a refused file is refused with it, however far away', () => {
+it('files that transitively depend on a refused file are refused too', () => {
   const files = [
     file('a.container', `[Container]\n${image}Network=b.container\n`),
     file('b.container', `[Container]\n${image}ContainerName=b\nVolume=c.volume:/c\n`),

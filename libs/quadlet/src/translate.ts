@@ -33,9 +33,9 @@ export type QuadletService = {
   /** The unit name, such as `web.service`. */
   readonly name: string
   readonly text: string
-  /** The file it was made of. */
+  /** The path of its Quadlet file. */
   readonly path: string
-  /** Services of this set that must be on the same machine: they make its volumes, networks, images, pod. */
+  /** The services that create its volumes, networks, images and pod, and so must run on the same machine. */
   readonly needs: readonly string[]
 }
 
@@ -162,7 +162,7 @@ function refuseUnknownKeys(unit: Unit, section: Section | undefined, known: read
 const dependencyKeys =
   'After Before BindsTo Conflicts OnFailure OnSuccess PartOf PropagatesReloadTo PropagatesStopTo ReloadPropagatedFrom Requires Requisite StopPropagatedFrom Upholds Wants'
 
-/** Names of Quadlet files in dependencies become those of their services. */
+/** Replaces Quadlet file names in [Unit] dependencies by the names of their services. */
 function translateDependencies(unit: Unit): void {
   const section = findSection(unit.sections, 'Unit')
   if (section === undefined) return

@@ -280,7 +280,7 @@ const build = unitType({
   },
 })
 
-/** The folder, address or archive that is built; it may also become the service's working directory. */
+/** The build context: a directory, URL or archive. May also set the service's working directory. */
 function buildContext(unit: Unit): readonly string[] {
   const isAddress = (text: string): boolean => /^(?:https?:|git:|github\.com\/)/.test(text)
   const choice = lastValue(unit, 'SetWorkingDirectory')

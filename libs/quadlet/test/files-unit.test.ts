@@ -6,12 +6,14 @@ import { optionsOfText } from '@cluster/unit-file'
 import { expect, it, onTestFinished } from 'vitest'
 import { filesService } from '../src/files-unit.ts'
 
-it('containers: files of any name and size arrive; those that left the folder go, and data stays', () => {
+it('containers: writes files of any name and size, removes deleted ones, and keeps container data', () => {
   const folder = mkdtempSync(`${tmpdir()}/files-unit-`)
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const bring = (files: Readonly<Record<string, string>>): void => {
     const found = new Map(Object.entries(files).map(([path, text]) => [path, { kind: 'text', text } as const]))
-    const lines = optionsOfText(filesService(`${folder}/shop`, found)).filter(({ name }) => name === 'StandardInputData')
+    const lines = optionsOfText(filesService(`${folder}/shop`, found)).filter(
+      ({ name }) => name === 'StandardInputData',
+    )
     execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(lines.map(({ value }) => Buffer.from(value, 'base64'))) })
   }
   const odd = `-it's "5 %" of $HOME\\n\né`

@@ -51,7 +51,7 @@ it('detects aliases, including those of our own units, and masks', async () => {
   expect(await ownerOf('empty.service')).toEqual({ path: '/etc/empty.service', isMask: true })
 })
 
-it('a slice that something runs in already is free, those of systemd are not', () => {
+it('an implicit slice is a free name, but the special slices of systemd are not', () => {
   const names = ['web.slice', 'web-blue.slice', '-.slice', 'system.slice', 'system-getty.slice', 'a.mount']
   expect(names.filter(isImplicitSlice)).toEqual(['web.slice', 'web-blue.slice'])
 })

@@ -4,7 +4,7 @@ import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { stopOrphanedContainers } from './orphaned-containers.ts'
 
-it('containers: those of an earlier boot are stopped, as soon as docker is there; those of this one run on', async () => {
+it('containers: stops those of an earlier boot once docker is up, and keeps those of this boot', async () => {
   const folder = mkdtempSync(`${tmpdir()}/returned-`)
   try {
     const note = (container: string, boot: string): void =>

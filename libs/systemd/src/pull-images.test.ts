@@ -2,7 +2,7 @@ import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createImagePuller } from './pull-images.ts'
 
-it('containers: images that are missing are fetched when their unit comes, each once', async () => {
+it('containers: pulls each missing image once, when its unit is loaded', async () => {
   const asked: string[] = []
   const pull = createImagePuller(silentLogger, async (argv) => {
     asked.push(argv.slice(1).join(' '))

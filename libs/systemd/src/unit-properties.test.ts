@@ -75,7 +75,7 @@ it('names the condition that was not met as it is written', () => {
   expect(unmetConditionOf([row(false, false, '/a', 1), row(false, false, '/b', 0)])).toBeUndefined()
 })
 
-it('containers: a start fetches an image while the client does, and not before or after', () => {
+it('containers: a unit counts as pulling only while its pull command runs', () => {
   const command = (endedAt: number, pid: number, ...argv: string[]) => [
     argv[0],
     argv,

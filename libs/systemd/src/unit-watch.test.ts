@@ -71,7 +71,7 @@ function watchOn({ connection }: ReturnType<typeof createBus>) {
 
 const running = { ActiveState: 'active', SubState: 'running', InvocationID: Buffer.alloc(16, 1) }
 
-it('a unit is read once; looking at it again, and news that change nothing we report, ask systemd nothing', async () => {
+it('a unit is read once; later lookups and irrelevant signals cause no D-Bus call', async () => {
   const bus = createBus()
   const { watch, tell, announced } = watchOn(bus)
   await watch.add([name])

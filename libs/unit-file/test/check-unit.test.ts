@@ -83,7 +83,7 @@ it('drop-ins are read as part of the unit, and named where they are at fault', (
   })
 })
 
-describe('lint has an error for what a cluster refuses', () => {
+describe('lint reports an error for every unit that a cluster refuses', () => {
   it('among real units', () => {
     const wrong = realUnits()
       .filter(({ path }) => !/\.d\//.test(path))

@@ -50,7 +50,7 @@ function expectSameMeaning(unitName: string, text: string | Uint8Array, ...dropI
 }
 
 describe('effectiveText', () => {
-  it('keeps what counts: the last of a plain key, a list from its last reset on, drop-ins on top', () => {
+  it('keeps the last value of a key, a list after its last reset, and applies drop-ins', () => {
     const text = '[Service]\nNice=1\nExecStart=/bin/a\nNice=2\n'
     const dropIns = ['[Service]\nExecStart=\nExecStart=/bin/b \\\nc\nRestart=alwyas\n']
     expect(effectiveText(evaluateUnit(text, { dropIns }))).toBe('[Service]\nNice=2\nExecStart=/bin/b  c\n')

@@ -16,7 +16,7 @@ import { realUnits } from './real-units.ts'
 
 const fixedTexts = ({ files }: ReturnType<typeof fixUnits>): readonly unknown[] => files.map(({ text }) => String(text))
 
-describe('a fix writes what the file says, not what an instance makes of it', () => {
+describe('a fix keeps specifiers unexpanded', () => {
   const watch = {
     path: 'db-watch@.service',
     text: '[Unit]\nDescription=Watches db %i\nAfter=db@%i.service\n\n[Service]\nExecStart=/bin/sleep 900\n\n[X-Fleet]\nMachineOf=db@%i.service\n',
@@ -44,7 +44,7 @@ describe('a fix writes what the file says, not what an instance makes of it', ()
     expect(String(fixUnits([app, ...files]).files[0]?.text)).toContain(`\n${added}\n`)
   })
 
-  it('texts say it as the file has it, too', () => {
+  it('messages keep specifiers unexpanded too', () => {
     const texts = lintUnits([watch, db, { path: 'x@.service', text: '[Unit]\nRequires=y@%i.service z-%H.service\n' }])
       .map(({ message, remedy }) => `${message} ${remedy}`)
       .join('\n')
@@ -53,7 +53,7 @@ describe('a fix writes what the file says, not what an instance makes of it', ()
   })
 })
 
-describe('fixes leave alone what works', () => {
+describe('fixes do not change working settings', () => {
   const service = (...lines: readonly string[]) => `[Service]\nExecStart=/bin/true\n${lines.join('\n')}\n`
 
   it.each([
@@ -71,7 +71,7 @@ describe('fixes leave alone what works', () => {
     expect(fixUnits([{ path: 'x.service', text }]).files[0]?.text).toBe(text.replace('+%Y-%m', '+%%Y-%%m'))
   })
 
-  it('units that need each other get no order that leads in a circle', () => {
+  it('mutually dependent units get no ordering cycle', () => {
     const unit = (name: string, other: string) => ({
       path: `${name}.service`,
       text: `[Unit]\nRequires=${other}.service\n${service()}`,
@@ -106,7 +106,7 @@ describe('real units', () => {
   const files = realUnits()
   const fixed = fixUnits(files, { unitExists: () => true })
 
-  it('mean after fixing all that they meant before', () => {
+  it('keep their effective settings after fixing', () => {
     const lost = files.flatMap((file, index) => {
       const after = fixed.files[index]
       if (after === undefined || after === file) return []

@@ -21,11 +21,11 @@ const found = (id: string, files: readonly LintFile[], context: LintContext = {}
 
 const textOf = (files: readonly LintFile[], path: string): unknown => files.find((file) => file.path === path)?.text
 
-describe('units that need each other, and that nothing keeps together', () => {
+describe('dependent units that are not co-located', () => {
   const front = service('front.service', ['Requires=store.service', 'After=store.service'])
   const store = service('store.service')
 
-  it('are told, with the line that keeps them together; fixing writes it', () => {
+  it('are reported with the MachineOf= line, which the fix adds', () => {
     expect(found('UF119', [front, store])).toEqual([
       'warning front.service:2 Requires=store.service: fleet may put store.service on another machine, and then ' +
         'front.service does not start: add MachineOf=store.service in [X-Fleet]',
@@ -43,7 +43,7 @@ describe('units that need each other, and that nothing keeps together', () => {
     expect(found('UF119', [service('front.service', [line, 'After=store.service']), store])[0]).toContain(loss)
   })
 
-  it('so does what a timer, socket or path starts', () => {
+  it('the unit that a timer, socket or path activates counts too', () => {
     const timer = unit('store.timer', '[Timer]', 'OnCalendar=daily')
     expect(found('UF119', [timer, store])[0]).toContain('store.timer starts store.service')
     const { files } = fixUnits([timer, store])
@@ -51,7 +51,7 @@ describe('units that need each other, and that nothing keeps together', () => {
     expect(lintUnits(files).filter(({ severity }) => severity !== 'info')).toEqual([])
   })
 
-  it('one of two that need each other is put where the other is, not both', () => {
+  it('of two mutually dependent units, only one gets MachineOf=', () => {
     const both = [front, service('store.service', ['Requires=front.service'])]
     expect(found('UF119', both)).toHaveLength(1)
     expect(found('UF114', fixUnits(both).files)).toEqual([])
@@ -73,7 +73,7 @@ describe('units that need each other, and that nothing keeps together', () => {
     expect(fixUnits(files).fixed.map(({ id }) => id)).not.toContain('UF119')
   })
 
-  it('units in the folders of a machine are no units of a cluster', () => {
+  it('units in the directories of systemd are not checked as cluster units', () => {
     const folder = 'image/usr/lib/systemd/system'
     expect(
       found('UF119', [
@@ -97,20 +97,20 @@ describe('templates that are only submitted', () => {
     expect(found('UF119', [app, alert('MachineOf=%i')])).toEqual([])
   })
 
-  it('Accept=yes wants one for each connection, which no cluster can give', () => {
+  it('Accept=yes needs a template on the machine, which a cluster does not install', () => {
     const socket = unit('w.socket', '[Socket]', 'ListenStream=7777', 'Accept=yes')
     expect(found('UF119', [socket, service('w@.service', ['Description=%i'])])[0]).toContain('Accept=no')
   })
 })
 
-describe('sections that are [X-Fleet] but for a letter', () => {
+describe('misspelt [X-Fleet] sections', () => {
   it.each(['X-fleet', 'x-fleet', 'X-FLEET', 'XFleet', 'X_Fleet', 'Fleet', 'X-Flet', 'X-Fleet '])('[%s]', (name) => {
     const file = unit('x.service', '[Service]', 'ExecStart=/bin/true', `[${name}]`, 'MachineMetadata=disk=none')
     expect(found('UF006', [file])[0]).toContain(`3 section [${name}] is not [X-Fleet]: nothing in it has an effect`)
     expect(textOf(fixUnits([file]).files, 'x.service')).toContain('\n[X-Fleet]\nMachineMetadata')
   })
 
-  it('requirements in another section are told, and moved', () => {
+  it('requirements in another section are reported and moved', () => {
     const file = unit(
       'x.service',
       '[Service]',
@@ -130,7 +130,7 @@ describe('sections that are [X-Fleet] but for a letter', () => {
   })
 })
 
-describe('units that machines have of their own', () => {
+describe('units that hosts commonly have', () => {
   const socket = unit('docker-tcp.socket', '[Socket]', 'ListenStream=2375', 'Service=docker.service')
 
   it('are no error: at most a note', () => {
@@ -156,7 +156,7 @@ it('UF068: Restart=always with a pause is no warning', () => {
   expect(lintUnits([file]).map(({ severity }) => severity)).toEqual(['info'])
 })
 
-it('drop-ins are part of what is sent: their requirements are looked at, too', () => {
+it('requirements in drop-ins are checked too', () => {
   const files = [
     service('app.service', ['Requires=db.service', 'After=db.service']),
     unit('app.service.d/10-place.conf', '[X-Fleet]', 'MachineOf=db.service', 'MachineMetadata=disk'),
@@ -166,11 +166,11 @@ it('drop-ins are part of what is sent: their requirements are looked at, too', (
   expect(found('UF112', files)[0]).toContain('error app.service.d/10-place.conf:3')
 })
 
-describe('UF120: docker is there before the unit, and until it has ended', () => {
+describe('UF120: ordering after docker.service', () => {
   const web = (...unitLines: readonly string[]): LintFile =>
     unit('web.service', '[Unit]', 'Description=Web', ...unitLines, '[Service]', 'ExecStart=/usr/bin/docker run web')
 
-  it('a unit that uses docker without an order is told, and repaired', () => {
+  it('a unit that uses docker without After= is reported and fixed', () => {
     expect(found('UF120', [web('Requires=docker.service')])).toEqual([
       'warning web.service:5 nothing orders this unit after docker: it may start too early, and at a shutdown docker ' +
         'ends first: add After=docker.service to [Unit]',
@@ -178,7 +178,7 @@ describe('UF120: docker is there before the unit, and until it has ended', () =>
     expect(textOf(fixUnits([web()]).files, 'web.service')).toContain('Description=Web\nAfter=docker.service\n[Service]')
   })
 
-  it('a unit that docker waits for is left alone: the order would be a circle', () => {
+  it('a unit ordered before docker is not reported, because After= would form a cycle', () => {
     for (const before of ['docker.service', 'docker.socket', 'containerd.service'])
       expect(found('UF120', [web(`Before=network.target ${before}`)])).toEqual([])
     const docker = unit(
@@ -190,7 +190,7 @@ describe('UF120: docker is there before the unit, and until it has ended', () =>
     expect(found('UF120', [docker])).toEqual([])
   })
 
-  it('podman needs no daemon, and an order is an order wherever it stands', () => {
+  it('podman needs no After=, and After= counts in any position', () => {
     const dropIn = unit('web.service.d/order.conf', '[Unit]', 'After=docker.service')
     expect(found('UF120', [web(), dropIn])).toEqual([])
     expect(found('UF120', [unit('p.service', '[Service]', 'ExecStart=/usr/bin/podman run web')])).toEqual([])

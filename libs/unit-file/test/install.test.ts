@@ -12,7 +12,7 @@ const enable = (name: string, ...entries: readonly UnitTreeEntry[]) =>
 const states = (names: readonly string[], ...entries: readonly UnitTreeEntry[]) =>
   unitFileStates(createUnitTree(entries), names, options)
 
-describe('what cannot be read', () => {
+describe('unreadable unit files', () => {
   test.each([
     ['Also=foo', 'File a.service: Invalid argument'],
     ['Also=b%z.service', 'Invalid specifier in a.service.'],
@@ -47,7 +47,7 @@ describe('what cannot be read', () => {
   })
 })
 
-describe('what went well hides what went wrong later', () => {
+describe('an earlier success hides a later failure', () => {
   test('an alias hides a bad WantedBy=', () => {
     expect(enable('a', file(`${usr}/a.service`, 'Alias=b.service\nWantedBy=foo'))).toMatchObject({
       exit: 0,
@@ -127,7 +127,7 @@ describe('links', () => {
 })
 
 describe('names', () => {
-  test('what is changed is said', () => {
+  test('a mangled name is reported', () => {
     expect(enable('a b').messages).toEqual([
       'Invalid unit name "a b" escaped as "a\\x20b" (maybe you should use systemd-escape?).',
       'Failed to enable unit: Unit file a\\x20b.service does not exist.',

@@ -90,7 +90,7 @@ describe('enableUnits', () => {
   const enable = (name: string, ...entries: readonly UnitTreeEntry[]) =>
     enableUnits(createUnitTree(entries), [name], options)
 
-  it('makes nothing that is there already', () => {
+  it('does not recreate existing symlinks', () => {
     const unit = { path: `${usr}/a.service`, content: service('a', '[Install]\nWantedBy=x.target\nAlias=b.service\n') }
     const first = enable('a', unit)
     expect(first.links).toHaveLength(2)
@@ -116,7 +116,7 @@ describe('enableUnits', () => {
     expect(enable('a', unit).absentUnits).toEqual(['x.target'])
   })
 
-  it('ends where Also= goes round in circles', () => {
+  it('terminates on an Also= cycle', () => {
     const also = (name: string, other: string): UnitTreeEntry => ({
       path: `${usr}/${name}.service`,
       content: service(name, `[Install]\nAlso=${other}.service\nWantedBy=x.target\n`),
@@ -134,7 +134,7 @@ describe('enableUnits', () => {
 })
 
 describe('linkUnits and maskUnits', () => {
-  it('refuse to stand in the place of a file', () => {
+  it('refuse to replace a file', () => {
     const tree = createUnitTree([
       { path: '/opt/a.service', content: service('a') },
       { path: `${etc}/a.service`, content: service('mine') },
@@ -146,7 +146,7 @@ describe('linkUnits and maskUnits', () => {
     expect(maskUnits(tree, ['a'], options)).toMatchObject({ exit: 1, messages: messages('mask') })
   })
 
-  it('mask what does not exist, with a remark', () => {
+  it('mask a missing unit, with a warning', () => {
     expect(maskUnits(createUnitTree([]), ['a'], { specifiers, lifetime: 'runtime' })).toMatchObject({
       exit: 0,
       links: [{ path: '/run/systemd/system/a.service', to: '/dev/null' }],

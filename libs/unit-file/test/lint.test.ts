@@ -99,7 +99,7 @@ describe('units of several files', () => {
     expect(found).toMatchObject({ path: second.path, range: { start: { line: 2 } } })
   })
 
-  it('are in a circle by Before= and After= of different files', () => {
+  it('form an ordering cycle through Before= and After= in different files', () => {
     const files = ['a', 'b', 'c'].map((name, index, all) => ({
       path: `${name}.service`,
       text: `[Unit]\nAfter=${all[(index + 1) % 3]}.service\n[Service]\nExecStart=/bin/true\n`,
@@ -111,7 +111,7 @@ describe('units of several files', () => {
     expect(idsOf(files.slice(0, 2), {})).not.toContain('UF086')
   })
 
-  it('stand by themselves in lintUnit: nothing is said of what other files would hold', () => {
+  it('get no findings about other files from lintUnit', () => {
     const timer = { path: 'y.timer', text: '[Timer]\nOnBootSec=5\n' }
     expect(lintUnit(timer)).toEqual([])
     expect(idsOf([timer], {})).toEqual(['UF102'])
@@ -134,7 +134,7 @@ describe('fixes', () => {
     expect(files[0]?.text).toBe('[Service]\nExecStart=/bin/true\nRestart=on-failure\n')
   })
 
-  it('give bytes for bytes, and leave those that are no text as they are', () => {
+  it('return bytes for bytes, and keep invalid UTF-8', () => {
     const head = new TextEncoder().encode('# caf')
     const tail = new TextEncoder().encode('\n[Service]\nExecStart=/bin/true\nRestart=alwyas\n')
     const text = new Uint8Array([...head, 0xe9, ...tail])
@@ -158,7 +158,7 @@ describe('any text', () => {
     fc.uint8Array({ maxLength: 200 }),
   )
 
-  it('is looked at without a throw, and every range lies in it', () => {
+  it('is linted without throwing, and every range lies inside it', () => {
     fc.assert(
       fc.property(
         texts,

@@ -19,7 +19,7 @@ describe('systemd reading', () => {
     ['a bad user refuses', `${service}User=a/b\n`, 'bad-setting', 'Unit a.service has a bad unit file setting.'],
   ])('%s', (_rule, text, loadState, loadError) => expect(read(text)).toMatchObject({ loadState, loadError }))
 
-  it('says what it skips, by the last line of an assignment', () => {
+  it('reports skipped assignments at their last line', () => {
     const text = `x=1\n[Unit]\nFoo=1\nX-Foo=1\nno equals\n=v\nBar=a \\\n b\n[Socket]\nA=1\n[X-Mine]\njunk\n${service}`
     expect(said(text)).toEqual([
       'warning 1 Assignment outside of section. Ignoring.',

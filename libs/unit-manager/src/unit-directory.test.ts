@@ -30,7 +30,7 @@ describe('openUnitDirectory', () => {
     expect((await stat(path)).isDirectory()).toBe(true)
   })
 
-  it('containers: the file of a unit that runs one ends it, and the unit stays what it is', async () => {
+  it('containers: adds cleanup commands to the file, without changing the text and hash of the unit', async () => {
     const directory = await openUnitDirectory(folder, log)
     const options = readOptions(`[Service]
 ExecStart=/usr/bin/docker run --rm \\
@@ -86,7 +86,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(await directory.list()).toEqual([{ name: 'a.service', hash: options.ok ? hashOptions(options.value) : '' }])
   })
 
-  it('leaves out what is no unit file, and reports it once', async () => {
+  it('skips a file that is not a unit, and logs it once', async () => {
     for (const name of ['README', 't@.service', 'x.swap']) await writeFile(join(folder, name), text)
     await writeFile(join(folder, 'torn.service'), '[Service')
     await mkdir(join(folder, 'folder.service'))
@@ -127,7 +127,7 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect((await directory.list()).map(({ name }) => name)).toEqual(['a.service'])
   })
 
-  it('what lies there by mistake stops nothing, and stays', async () => {
+  it('stray files are kept and cause no failure', async () => {
     const strange = ['.1.writing', 'x.writing', 'pipe.service']
     for (const name of strange.slice(0, 2)) await mkdir(join(folder, name))
     await writeFile(join(folder, 'letter.writing'), 'Dear Sir')

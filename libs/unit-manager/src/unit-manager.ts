@@ -6,7 +6,7 @@
 /** The systemd job types that an agent uses. */
 export type JobKind = 'start' | 'stop' | 'restart'
 
-/** The last job that this manager queued for a unit, and how it went. */
+/** The last job that this manager queued for a unit, and its result. */
 export type UnitJob = {
   readonly kind: JobKind
   /**
@@ -21,7 +21,7 @@ export type UnitExit = (
   | { readonly kind: 'exited'; readonly status: number }
   | { readonly kind: 'killed'; readonly signal: number; readonly dumpedCore?: boolean }
 ) & {
-  /** Which command it was, when it was not the main process: the third `ExecStartPre=` has index 2. */
+  /** The control command that exited, if it was not the main process: the third `ExecStartPre=` has index 2. */
   readonly command?: { readonly key: string; readonly index: number } | undefined
 }
 

@@ -85,12 +85,12 @@ describe('checkFleetOptions', () => {
     )
   })
 
-  it('takes an empty machine ID as given, but not empty conflicts', () => {
+  it('counts an empty MachineID= as set, but not an empty Conflicts=', () => {
     expect(messageOf(xFleet(['MachineID', ''], ['Conflicts', '']))).toBeUndefined()
     expect(messageOf(xFleet(['MachineID', ''], ['Conflicts', 'b']))).toBe('MachineID cannot be used with Conflicts')
   })
 
-  it('refuses what does not read back', () => {
+  it('refuses options that do not parse back', () => {
     expect(messageOf(xFleet(['Conflicts', 'a\nb']))).toBe('unexpected newline encountered while parsing option name')
   })
 

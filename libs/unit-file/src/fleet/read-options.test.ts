@@ -60,7 +60,7 @@ const texts = fc
   .tuple(fc.array(lines, { maxLength: 12 }), fc.constantFrom('\n', ''))
   .map(([all, end]) => `[U]\n${all.join('\n')}${end}`)
 
-it('what is read and written reads the same again', () => {
+it('options round-trip through rendering and parsing', () => {
   fc.assert(
     fc.property(texts, (text) => {
       const options = readOptions(text)
@@ -73,7 +73,7 @@ it('what is read and written reads the same again', () => {
   )
 })
 
-it('what a cluster has stored, fleet 1.0 can read', () => {
+it('fleet 1.0 can parse every stored unit', () => {
   fc.assert(
     fc.property(texts, (text) => {
       const options = readOptions(text)
@@ -83,7 +83,7 @@ it('what a cluster has stored, fleet 1.0 can read', () => {
   )
 })
 
-it('files that systemd and fleet 1.0 take line by line alike have the same options', () => {
+it('both rules give the same options if systemd and fleet 1.0 split the lines alike', () => {
   const plain = fc.constantFrom(
     'A=b',
     'Name = value ',

@@ -79,14 +79,14 @@ describe('checkRequirements', () => {
     ],
   ] as const)('finds %s', (_, pairs, expected) => expect(kinds('x@true.service', xFleet(...pairs))).toEqual(expected))
 
-  it('names the very option, and a remedy', () => {
+  it('returns the offending option itself, and a remedy', () => {
     const options = xFleet(['MachineMetadata', 'a=b'], ['MachineMetadata', '"a=b c" d'])
     const [finding] = checkRequirements('x.service', options)
     expect(finding?.option).toBe(options[1])
     expect(finding).toMatchObject({ severity: 'error', remedy: expect.stringContaining('key=value') })
   })
 
-  it('leaves open in a template what its instance decides, and nothing else', () => {
+  it('in a template, skips only the values that depend on the instance', () => {
     const options = xFleet(['MachineMetadata', 'hostname=%i'], ['Global', '%i'], ['MachineOf', 'b.service'])
     expect(checkRequirements('x@.service', options)).toEqual([])
     expect(checkRequirements('x@true.service', options).map(({ kind }) => kind)).toEqual(['refused-combination'])

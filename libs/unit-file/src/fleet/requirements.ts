@@ -21,7 +21,7 @@ import {
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import type { UnitRules } from './read-options.ts'
 
-/** Something wrong with the requirements of a unit. */
+/** An error or warning about a unit's [X-Fleet] requirements. */
 export type RequirementsFinding = {
   readonly kind:
     | 'refused-combination'
@@ -80,7 +80,7 @@ export function hasAtMostOne(unitName: string, options: readonly UnitOption[]): 
 
 const isError = ({ severity }: RequirementsFinding): boolean => severity === 'error'
 
-/** One word of a requirement, specifiers replaced. */
+/** One word of a requirement, with specifiers expanded. */
 type Value = { readonly text: string; readonly option: UnitOption }
 
 type Values = { readonly values: readonly Value[]; readonly unreadable: readonly UnitOption[] }

@@ -42,7 +42,7 @@ export type InstallOptions = {
   readonly specifiers?: SpecifierContext | undefined
   /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
-  /** `runtime`: links that vanish with a reboot, as `--runtime` makes them. */
+  /** `runtime` creates the symlinks under /run, like `--runtime`, so that a reboot removes them. */
   readonly lifetime?: 'permanent' | 'runtime' | undefined
 }
 
@@ -52,11 +52,11 @@ export type UnitLink = { readonly path: string; readonly to: string }
 /** The result of an install operation: exit status, symlinks to create and remove, and messages. */
 export type InstallOutcome = {
   readonly exit: 0 | 1
-  /** Symbolic links to make, in place of what is there, sorted by path. Also filled where a part has failed. */
+  /** The symlinks to create or replace, sorted by path. Also set after a partial failure. */
   readonly links: readonly UnitLink[]
   /** systemctl's output, without the lines about created symlinks and about `absentUnits`. */
   readonly messages: readonly string[]
-  /** Units that links lead to though no file of theirs exists; systemctl warns of them. */
+  /** The `WantedBy=` and `RequiredBy=` units that have no unit file. systemctl warns about them. */
   readonly absentUnits: readonly string[]
 }
 
@@ -76,7 +76,7 @@ export type UnitFileState =
   | 'transient'
   | 'not-found'
 
-/** What `systemctl is-enabled` answers. */
+/** The exit status and output of `systemctl is-enabled`. */
 export type EnabledOutcome = {
   /** 0 as soon as one of the units is enabled in some way, static and indirect included. */
   readonly exit: 0 | 1
@@ -88,7 +88,7 @@ export type EnabledOutcome = {
 /**
  * `systemctl enable NAME…`: the links that `[Install]` of these units asks for.
  *
- * @param names names as a person types them, or absolute paths of files outside of the search path
+ * @param names command line arguments: unit names, or absolute paths of files outside of the search path
  */
 export function enableUnits(tree: UnitTree, names: readonly string[], options: InstallOptions = {}): InstallOutcome {
   const run = createRun(tree, options)
@@ -102,7 +102,7 @@ export function enableUnits(tree: UnitTree, names: readonly string[], options: I
   }
   let rules = 0
   let failed = false
-  // The list grows while it is walked: by aliases' targets and by what Also= names.
+  // The map grows during the loop, by the targets of aliases and the units in Also=.
   for (const info of run.infos.values()) {
     const found = resolveInstallInfo(run, info, 'vendor-only')
     if (!found.ok && info.isAuxiliary) run.messages.push(`Failed to enable auxiliary unit ${info.name}, ignoring.`)
@@ -129,7 +129,7 @@ export function enableUnits(tree: UnitTree, names: readonly string[], options: I
   return outcome(run, 0)
 }
 
-/** `systemctl link PATH…`: files outside of the search path, made known under their own names. */
+/** `systemctl link PATH…`: links unit files from outside the search path into it. */
 export function linkUnits(tree: UnitTree, paths: readonly string[], options: InstallOptions = {}): InstallOutcome {
   const run = createRun(tree, options)
   const typed = readNames(run, paths, 'to link')
@@ -183,7 +183,7 @@ export function maskUnits(tree: UnitTree, names: readonly string[], options: Ins
   return ended(run, 'mask')
 }
 
-/** Whether the manager would load something under this name. */
+/** Whether systemd would find a unit file for this name. */
 function isKnownUnit(run: Run, name: string): boolean {
   const { tree, searchPath, machine } = run
   if (templateOf(name) === name) {
@@ -476,7 +476,7 @@ function stateByLinks(
   return elsewhere && unitNameParts(name)?.kind === 'instance' ? 'static' : linked
 }
 
-/** Names of links in a unit directory that make the unit start or give it another name. */
+/** The symlinks in a unit directory that enable the unit or are aliases of it. */
 function linksTo(
   tree: UnitTree,
   directory: string,

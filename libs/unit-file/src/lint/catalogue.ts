@@ -27,7 +27,7 @@ const entry = <Id extends string>(
   title,
 })
 
-/** Every finding there is, by id. */
+/** All kinds of findings, sorted by ID. */
 export const lintCatalogue = [
   // File syntax
   entry('UF001', 'E2', 'file without a unit: nothing in it, or no section'),

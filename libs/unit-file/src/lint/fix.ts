@@ -1,12 +1,12 @@
-/** Fixes applied to a text. */
+/** Applies the automatic fixes of lint findings to a text. */
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type Position, splitLines } from '../syntax/source.ts'
 import type { LintFinding } from './finding.ts'
 
-/** A text with fixes in it. */
+/** A text after fixing. */
 export type FixedText = {
   readonly text: string
-  /** The findings whose fixes are in it. */
+  /** The findings whose fixes were applied. */
   readonly applied: readonly LintFinding[]
 }
 

@@ -296,7 +296,7 @@ const isStartedOtherwise = (unit: LintedUnit, units: readonly LintedUnit[]): boo
   unit.assignments.some(({ key }) => key === 'DefaultInstance') ||
   units.some(({ name }) => name === `${unit.parts?.prefix}.socket`)
 
-/** Templates of the instances that a value names. */
+/** The templates of the unit instances that an assignment mentions. */
 function instancesIn(block: LintedFile['source']['blocks'][number]): readonly string[] {
   if (block.kind !== 'assignment' || !block.value.includes('@')) return []
   if (block.key === 'Conflicts' || block.key === 'Replaces') return []

@@ -68,7 +68,7 @@ export type LintLimits = {
 export type LintReport = {
   /** Sorted by file and position, like the result of `lintUnits`. */
   readonly findings: readonly LintFinding[]
-  /** Files of which something was left out. An error is always reported if one was found. */
+  /** The files for which findings were left out. An error is always reported if one was found. */
   readonly omissions: readonly LintOmission[]
 }
 

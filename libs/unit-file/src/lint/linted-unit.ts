@@ -34,7 +34,7 @@ export type LintedAssignment = {
   readonly path: string
 }
 
-/** One file as lint sees it. */
+/** A parsed unit file or drop-in. */
 export type LintedFile = {
   readonly path: string
   readonly mode?: number | undefined
@@ -57,7 +57,7 @@ export type LintedUnit = {
   readonly type: UnitType
   /** Absent if the name is not a valid unit name. */
   readonly parts?: UnitNameParts | undefined
-  /** Absent where only drop-ins are given. */
+  /** The main unit file; absent if only drop-ins are linted. */
   readonly main?: LintedFile | undefined
   readonly dropIns: readonly LintedFile[]
   /** The assignments of all files, in the order in which they apply. */
@@ -105,7 +105,7 @@ export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
   }
 }
 
-/** Puts the files of one unit together; drop-ins in order of application. */
+/** Builds a unit from its main file and its drop-ins, which must be in the order in which they apply. */
 export function lintedUnit(name: string, main: LintedFile | undefined, dropIns: readonly LintedFile[]): LintedUnit {
   const parts = unitNameParts(name)
   const loadedName = parts?.kind === 'template' ? `${parts.prefix}@i.${parts.type}` : parts?.name
@@ -150,7 +150,7 @@ export function valuesOf(unit: LintedUnit, section: string, key: string): readon
 export const lastOf = (unit: LintedUnit, section: string, key: string): LintedAssignment | undefined =>
   valuesOf(unit, section, key).at(-1)
 
-/** The value of a plain key. */
+/** The effective value of a single-valued key. */
 export const settingOf = (unit: LintedUnit, section: string, key: string): string | undefined =>
   lastOf(unit, section, key)?.value
 
@@ -176,7 +176,7 @@ export type PlacedName = {
   readonly at: { readonly path: string; readonly range: LintRange }
 }
 
-/** The units that a dependency names. */
+/** The unit names in the given dependency lists, such as `After`, with their positions. */
 export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): readonly PlacedName[] {
   return keys.flatMap((key) =>
     valuesOf(unit, 'Unit', key).flatMap((assignment) =>

@@ -8,7 +8,7 @@ const found = (text: string) =>
 
 const service = (...lines: readonly string[]): string => `[Service]\n${lines.join('\n')}\n`
 
-describe('characters of web pages that look like others', () => {
+describe('look-alike characters', () => {
   it.each([
     [
       'ExecStart=/bin/echo\u00a0hi',
@@ -35,11 +35,11 @@ describe('characters of web pages that look like others', () => {
       'Exec\u00adStart=/bin/true',
       '2:1 a soft hyphen (U+00AD) is part of “Exec\u00adStart”: it only looks like a blank',
     ],
-  ])('%s is told, with character and column', (line, expected) => {
+  ])('%s is reported with character and column', (line, expected) => {
     expect(found(service(line))[0]).toBe(`warning ${expected}`)
   })
 
-  it('is told of requirements and of section names, too', () => {
+  it('are reported in requirements and section names too', () => {
     expect(found('[X-Fleet]\nMachineMetadata=disk=ssd\u00a0zone=a\n')[0]).toContain('2:25 a no-break space')
     expect(found('[X\u2011Fleet]\nGlobal=true\n')[0]).toContain('1:3 a no-break hyphen')
   })
@@ -51,7 +51,7 @@ describe('characters of web pages that look like others', () => {
     ['an apostrophe', service('ExecStart=/bin/echo It\u2019s')],
   ])('says nothing of %s', (_what, text) => expect(found(text)).toEqual([]))
 
-  it('writes plain blanks and quotes where that is sure, and leaves dashes to a person', () => {
+  it('fixes unambiguous spaces and quotes, but not dashes', () => {
     const fixed = (line: string) => fixUnits([{ path: 'x.service', text: service(line) }]).files[0]?.text
     expect(fixed('ExecStart=/bin/sh -c \u201cecho hi\u201d')).toBe(service('ExecStart=/bin/sh -c "echo hi"'))
     expect(fixed('ExecStart=/bin/echo\u00a0hi')).toBe(service('ExecStart=/bin/echo hi'))

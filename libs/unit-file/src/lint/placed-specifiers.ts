@@ -1,7 +1,7 @@
 /** A specifier and its position in a value. */
 
 export type PlacedSpecifier = {
-  /** Without its `%`. */
+  /** The character after the `%`. */
   readonly letter: string
   /** The offset of the `%`. */
   readonly from: number

@@ -8,7 +8,7 @@ import { valueRange } from './place.ts'
 export type PlacedWord = {
   /** The word after unquoting and unescaping. */
   readonly word: string
-  /** As written. */
+  /** The word as written, with its quotes and escapes. */
   readonly raw: string
   /** The offset of `raw` in the value. */
   readonly from: number
@@ -19,7 +19,7 @@ export type PlacedWord = {
 /** The range of a word in its file. */
 export const wordRange = ({ block, from, to }: PlacedWord): LintRange => valueRange(block, from, to)
 
-/** The words up to the end or the first one that cannot be read. */
+/** Splits a value into words, up to the end or the first syntax error. */
 export function placedWords(block: AssignmentBlock, syntax: WordSyntax, start = 0): readonly PlacedWord[] {
   const { value } = block
   const words: PlacedWord[] = []

@@ -48,7 +48,7 @@ describe('a report', () => {
     }
   })
 
-  it('does not set a limit to what is fixed', () => {
+  it('does not limit the number of fixes', () => {
     const text = `[Service]\nExecStart=/bin/true\n${'Environmnt=A=b\n'.repeat(300)}`
     expect(fixUnits([{ path: 'x.service', text }]).fixed).toHaveLength(300)
   })

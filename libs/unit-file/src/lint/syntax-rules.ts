@@ -1,4 +1,4 @@
-/** The grammar of a file: UF001 to UF020. */
+/** Lint rules for file syntax: UF001 to UF020. */
 
 import { type TextProblem, textProblems, truncateForMessage } from '../fleet/text-problems.ts'
 import { unitTypes } from '../names/unit-name.ts'

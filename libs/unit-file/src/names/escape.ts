@@ -18,7 +18,7 @@ export const escapeName = (text: string): string => escapeBytes(text, mustBeEsca
 const mustBeEscaped = /^\.|[^A-Za-z0-9:_.]/g
 
 /**
- * The text of an escaped part of a name: `-` becomes `/`, `\xhh` its byte (bytes that are not UTF-8 become
+ * Unescapes a part of a unit name: `-` becomes `/`, `\xhh` its byte (bytes that are not UTF-8 become
  * U+DC80…U+DCFF, as everywhere here). A zero byte ends the text, as it does in systemd.
  */
 export function unescapeName(escaped: string): Result<string, EscapeError> {
@@ -51,7 +51,7 @@ export function pathRemark(path: string): 'empty' | 'too-long' | 'relative' | 'n
   return escapePath(path).ok ? undefined : 'not-normalized'
 }
 
-/** The absolute path of an escaped one: `-` is the root. Refused when it is empty or has empty, `.` or `..` parts. */
+/** Unescapes an absolute path: `-` is the root. Refused when it is empty or has empty, `.` or `..` parts. */
 export function unescapePath(escaped: string): Result<string, EscapeError> {
   if (escaped === '') return err({ kind: 'empty', message: 'the escaped path is empty' })
   if (escaped === '-') return ok('/')

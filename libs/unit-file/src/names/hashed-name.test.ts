@@ -27,7 +27,7 @@ describe('names of too long paths', () => {
     ['a-0123456789abcdef.mount', false],
   ])('%s is of that form: %s', (name, is) => expect(isHashedName(name)).toBe(is))
 
-  test('no path comes back', () => {
+  test('a hashed name cannot be converted back to a path', () => {
     expect(expandSpecifiers('a_0123456789abcdef.service', '%f', machine)).toMatchObject({
       ok: false,
       error: { message: 'File name too long' },

@@ -26,7 +26,7 @@ export function isNormalizedPath(path: string): boolean {
 export const isPathLength = (path: string): boolean =>
   byteLength(path) <= pathBytesMax && path.split('/').every((part) => byteLength(part) <= componentBytesMax)
 
-/** Everything before the last slash; `/` for what lies directly in the root, `''` where there is no slash. */
+/** Everything before the last slash; `/` for an entry of the root directory, `''` if there is no slash. */
 export function parentPath(path: string): string {
   const slash = path.lastIndexOf('/')
   return slash === 0 ? '/' : path.slice(0, Math.max(slash, 0))

@@ -36,7 +36,7 @@ describe('expandSpecifiers', () => {
 })
 
 describe('expandInstallSpecifiers', () => {
-  it('knows names and machine, but no paths', () => {
+  it('expands name and machine specifiers, but not path specifiers', () => {
     expect(expandInstallSpecifiers('a@b.service', '%p-%i-%m-%u', context).ok).toBe(true)
     expect(expandInstallSpecifiers('a@b.service', '%t', context)).toMatchObject({
       error: { kind: 'unknown-specifier' },

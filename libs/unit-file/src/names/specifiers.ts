@@ -14,7 +14,7 @@ export type SpecifierContext = {
   /** 32 hexadecimal digits, no dashes. */
   readonly bootId: string
   readonly hostName: string
-  /** From machine-info; without one the host name up to its first dot counts. */
+  /** `PRETTY_HOSTNAME` of /etc/machine-info. Default: the host name up to its first dot. */
   readonly prettyHostName?: string
   readonly kernelRelease: string
   /** Fields of os-release by their names; a missing one is empty text. */
@@ -34,7 +34,7 @@ export type SpecifierContext = {
   readonly tmpDir: string
   readonly varTmpDir: string
   readonly credentialsDir: string
-  /** Path of the unit's main file; also what its drop-ins see. */
+  /** The path of the unit's main file: the value of `%y`, also in its drop-ins. */
   readonly fragmentPath?: string
 }
 

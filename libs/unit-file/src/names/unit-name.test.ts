@@ -40,7 +40,7 @@ describe('parseUnitName', () => {
     [`${'a'.repeat(248)}.service`, 'too-long'],
   ])('refuses %j: %s', (name, kind) => expect(parseUnitName(name)).toMatchObject({ ok: false, error: { kind } }))
 
-  it('never throws, and what it takes is made of its parts', () => {
+  it('never throws, and an accepted name consists of its parts', () => {
     const name = fc.oneof(fc.string({ unit: 'binary' }), fc.stringMatching(/^[a@.\\-]{0,8}\.(service|slice|mount)$/))
     fc.assert(
       fc.property(name, (input) => {
@@ -102,7 +102,7 @@ describe('mangleUnitName', () => {
     ['/dev/', 'dev.mount'],
   ])('makes a name of %j: %s', (typed, name) => expect(mangleUnitName(typed)).toEqual({ ok: true, value: name }))
 
-  it('keeps what it has made', () => {
+  it('is idempotent', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (typed) => {
         const once = mangleUnitName(typed)

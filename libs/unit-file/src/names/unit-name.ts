@@ -27,7 +27,7 @@ export const unitTypes = [
 /** A type of unit, which is the suffix of its name without the dot. */
 export type UnitType = (typeof unitTypes)[number]
 
-/** What a unit name is made of. */
+/** The parts of a valid unit name. */
 export type UnitNameParts = {
   readonly name: UnitName
   readonly kind: 'plain' | 'template' | 'instance'

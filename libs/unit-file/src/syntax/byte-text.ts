@@ -57,7 +57,7 @@ export const textOfByteString = (byteString: ByteString): string =>
 export const replacedTextOfByteString = (byteString: ByteString): string =>
   isAscii(byteString) ? byteString : decodeByteString(byteString, () => '\ufffd')
 
-/** What systemd's `utf8_is_valid` refuses: bytes that are not UTF-8, surrogates, the 66 non-characters. */
+/** The characters that systemd's `utf8_is_valid` rejects: bytes that are not UTF-8, surrogates, the 66 non-characters. */
 const uncleanCharacters = /\p{Cs}|\p{Noncharacter_Code_Point}/u
 
 /** Whether systemd accepts the text as valid UTF-8. */

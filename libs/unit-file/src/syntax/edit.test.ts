@@ -68,7 +68,7 @@ describe('setValue', () => {
   })
 })
 
-it('addValue comes below the last one of the same key, as far in', () => {
+it('addValue inserts below the last assignment of the key, with the same indentation', () => {
   const source = '[Service]\n  Environment=A=1\nNice=1\n'
   expect(renderUnitFile(addValue(parseUnitFile(source), 'Service', 'Environment', 'B=1'))).toBe(
     '[Service]\n  Environment=A=1\n  Environment=B=1\nNice=1\n',
@@ -146,7 +146,7 @@ describe('of any file', () => {
       .filter((assignment) => assignment.section === section && assignment.key === key)
       .map((assignment) => assignment.value)
 
-  it('an edit is that change of the parsed file and no other', () => {
+  it('an edit changes only the intended setting', () => {
     fc.assert(
       fc.property(source, target, value, (content, [section, key], newValue) => {
         const file = parseUnitFile(content)
@@ -169,7 +169,7 @@ describe('of any file', () => {
     )
   })
 
-  it('what cannot be written is refused with a code, and nothing else throws', () => {
+  it('an unwritable value throws a coded error, and nothing else throws', () => {
     const any = fc.string({ unit: 'binary' })
     fc.assert(
       fc.property(any, any, any, any, (content, section, key, newValue) => {

@@ -135,7 +135,7 @@ export type KnownOption = {
   readonly reset: boolean
   /** `%` specifiers are expanded. */
   readonly specifiers: boolean
-  /** What to use instead; only obsolete keys have it. */
+  /** The replacement of an obsolete key. */
   readonly replacedBy?: string | undefined
 }
 
@@ -429,7 +429,7 @@ const removedOptions = new Set(Object.entries(removedKeys).flatMap(([sections, k
 /** Whether the key was removed from systemd, which now ignores it with a specific message. */
 export const isRemovedOption = (section: string, key: string): boolean => removedOptions.has(`${section}.${key}`)
 
-/** Section → key → what is known about it. */
+/** Section → key → the key's type and parsing rules. */
 export const knownOptions: ReadonlyMap<string, ReadonlyMap<string, KnownOption>> = indexOptions()
 
 /** Looks up a key; `undefined` if systemd 252 does not have it in that section. */

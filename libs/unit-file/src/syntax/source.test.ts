@@ -31,7 +31,7 @@ describe('source text', () => {
     )
   })
 
-  it('gives back arbitrary texts made of what matters', () => {
+  it('round-trips arbitrary texts of significant characters', () => {
     fc.assert(
       fc.property(fc.array(pieces, { maxLength: 40 }), (parts) => {
         const text = parts.join('')
@@ -49,7 +49,7 @@ describe('source text', () => {
     ['a\0\nb', ['\0', '\n', '']],
   ])('cuts %j at %j', (text, ends) => expect(splitLines(text).map(({ end }) => end)).toEqual(ends))
 
-  it('knows where headers, keys and values stand', () => {
+  it('records the positions of headers, keys and values', () => {
     const { blocks } = parseUnitFile('# c\n\n  [Unit]\nDescription = a \\\n  # inner\n  b\nAfter=\\\n x\n')
     expect(blocks.map(({ kind, line }) => [kind, line])).toEqual([
       ['comment', 1],

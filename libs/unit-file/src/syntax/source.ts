@@ -31,7 +31,7 @@ export type CommentBlock = BlockLines & { readonly kind: 'comment' }
 export type BlankBlock = BlockLines & { readonly kind: 'blank' }
 /** A line longer than systemd reads (1 MiB): PID 1 stops here and refuses the file. */
 export type OverlongBlock = BlockLines & { readonly kind: 'overlong' }
-/** A section header; `name` is what its brackets hold. */
+/** A section header; `name` is the text between its brackets. */
 export type HeaderBlock = LogicalLine & { readonly kind: 'header'; readonly name: string }
 /** `Key=value`, with the lines that continue it. */
 export type AssignmentBlock = LogicalLine & {

@@ -12,9 +12,9 @@ export type WordSyntax = {
   readonly quotes: 'undone' | 'text'
   /** `c`: C escapes such as `\n` and `\x20` are decoded. `dropped`: the backslash is removed. `kept`: it is literal. */
   readonly escapes: 'c' | 'dropped' | 'kept'
-  /** What an unknown escape does under `c`: the value is refused, or it stays with its backslash. */
+  /** Whether an unknown C escape is an error, or is kept with its backslash. */
   readonly unknownEscape?: 'refuse' | 'keep'
-  /** What an open quote does: the value is refused, or the text counts as quoted to its end. */
+  /** Whether an unclosed quote is an error, or extends to the end of the text. */
   readonly openQuote?: 'refuse' | 'allow'
   /** The separator characters, instead of white space. Consecutive separators count as one. */
   readonly separators?: string
@@ -71,7 +71,7 @@ export function firstWord(text: string, start: number, syntax: WordSyntax): Resu
     : field
 }
 
-/** A word that may be empty; `separator` is what ended it, absent at the end of the text. */
+/** A word that may be empty, and the `separator` after it, which is absent at the end of the text. */
 export type Field = Word & { readonly separator?: string }
 
 /** Reads from `start` to the next separator. Unlike words, two adjacent separators enclose an empty field. */
@@ -126,7 +126,7 @@ export function wordsUntilError(
   }
 }
 
-/** A word written so that `splitWords(…, escapedWords)` gives it back. */
+/** Quotes and escapes a word, so that `splitWords(…, escapedWords)` returns it unchanged. */
 export function quoteWord(word: string): string {
   if (/^[\w./:@%+=,~-]+$/.test(word)) return word
   const hex = (character: string) => `\\x${(character.charCodeAt(0) & 0xff).toString(16).padStart(2, '0')}`

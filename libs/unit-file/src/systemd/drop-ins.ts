@@ -18,7 +18,7 @@ export type NamesOfUnit = { readonly id: string; readonly names: readonly string
 export const findDropIns = (tree: UnitTree, path: UnitSearchPath, unit: NamesOfUnit): readonly string[] =>
   findEntries(tree, path, unit, '.d', '.conf')
 
-/** Other units that a unit wants or requires by links in its directories. */
+/** The units in a `.wants/` or `.requires/` directory, and systemd's warnings about invalid entries. */
 export type DependencyLinks = { readonly units: readonly string[]; readonly messages: readonly UnitMessage[] }
 
 /** Units linked from the `.wants/` or `.requires/` directories of a unit, sorted. */

@@ -165,7 +165,7 @@ export function evaluateFiles(sources: UnitSources): UnitEvaluation {
 
 const badSetting = (unitName: string): string => `Unit ${unitName} has a bad unit file setting.`
 
-/** Keys of which an empty value clears all others of the same kind too. */
+/** Groups of keys in which an empty value for one key resets the whole group. */
 const resetTogether: readonly RegExp[] = [
   /^Unit\.Condition/,
   /^Unit\.Assert/,
@@ -399,7 +399,7 @@ const isDependency = (name: string): boolean => {
   return section === 'Unit' && knownOption(section, key)?.type === 'unit names'
 }
 
-/** Obsolete spellings that mean exactly another key of the same section are kept under that one. */
+/** The `Section.Key` under which a setting is stored. An obsolete alias is stored under its replacement. */
 function settingName(section: string, key: string, option: KnownOption): string {
   const replaced = option.type === 'unit names' || key === 'StartLimitInterval' ? option.replacedBy : undefined
   if (replaced === undefined) return `${section}.${key}`

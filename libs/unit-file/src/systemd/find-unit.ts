@@ -26,18 +26,18 @@ export type UnitFileMap = {
   readonly messages: readonly UnitMessage[]
 }
 
-/** Where a unit is, and all the names it goes by. */
+/** The main file and the names of a unit. */
 export type FoundUnit = {
   /** The path of the main file, which may be a mask; absent if none was found. */
   readonly fragment?: string
-  /** The name that the file gives the unit: its own, with the instance put in. */
+  /** The primary name: the name of the main file, with the instance filled in. */
   readonly id: string
-  /** All names, sorted; `id` and the one asked for among them. */
+  /** All names and aliases, sorted, including `id` and the requested name. */
   readonly names: readonly string[]
 }
 
 const aliasHopsMax = 8
-/** Types of units that may have other names. */
+/** The types of units that can have aliases. */
 export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
 
 /**
@@ -166,7 +166,7 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
   return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }
 
-/** The template with the instance of `name` put in; any other name stays. Absent where the result is not a name. */
+/** The unit name that `file` provides for `name`: a template gets its instance. Undefined if that is invalid. */
 function mainNameOf(file: string, name: string): string | undefined {
   const unit = parseUnitName(name)
   if (!unit.ok || unit.value.kind !== 'instance' || templateOf(file) !== file) return file

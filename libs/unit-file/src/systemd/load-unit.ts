@@ -27,7 +27,7 @@ export type LoadOptions = {
 /** A loaded unit: its load state, names, files and evaluation. */
 export type LoadedUnit = {
   readonly loadState: LoadState | 'not-found'
-  /** The main name: that of the file at the end of all aliases, with the instance put in. */
+  /** The primary name: the name of the file that all aliases resolve to, with the instance filled in. */
   readonly id: string
   /** All names, sorted. */
   readonly names: readonly string[]
@@ -45,7 +45,7 @@ export type LoadedUnit = {
   readonly evaluation?: UnitEvaluation
 }
 
-/** Why a name cannot be loaded, whatever files there are. */
+/** An error for a name that systemd cannot load, regardless of the files. */
 export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instances-of-type'; readonly message: string }
 
 /**
@@ -146,7 +146,7 @@ const messagesOf = ({ messages, unitName }: UnitEvaluation): readonly UnitMessag
     message.line === undefined ? { ...message, text: `${unit}: ${message.text}` } : message,
   )
 
-/** Dependencies under the main names of the units they lead to. */
+/** The `Wants=` and `Requires=` dependencies, with aliases resolved to primary names. */
 function dependenciesOf(
   files: UnitFileMap,
   { dependencies }: UnitEvaluation,

@@ -11,7 +11,7 @@ import type { LineFault, MessagePriority, UnitMessage } from '../values/unit-mes
 
 /** A file of a unit, main file or drop-in. */
 export type SystemdFile = {
-  /** Named in messages. */
+  /** The path that messages about this file mention. */
   readonly path?: string | undefined
   /** Bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8. */
   readonly text: string | Uint8Array
@@ -23,7 +23,7 @@ export type SystemdAssignment = {
   readonly key: string
   /** Joined and stripped; not unquoted, not expanded. */
   readonly value: string
-  /** The line that messages name: the last one of the assignment. */
+  /** The last physical line of the assignment, which is the one that systemd's messages mention. */
   readonly line: number
   readonly keyAt: Position
   readonly file?: string | undefined
@@ -40,7 +40,7 @@ export type ParseAbort = 'Invalid argument' | 'Bad message' | 'No buffer space a
 /** The parsed items in order, and in `stop` the reason if parsing was aborted. */
 export type ParsedSections = { readonly events: readonly SystemdEvent[]; readonly stop?: ParseAbort }
 
-/** The section that is named after the type. */
+/** The type-specific section: `Service` for a service. */
 export const typeSectionOf = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
 
 /** Sections that a unit of a type may have; those of targets and devices have no keys. */

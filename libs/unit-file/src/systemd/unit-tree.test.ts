@@ -22,7 +22,7 @@ describe('createUnitTree', () => {
     expect(tree.realPath('/c/../deep/target')).toBe('/b/deep/target')
   })
 
-  it('knows where a dangling link leads, and that a circle leads nowhere', () => {
+  it('resolves a dangling symlink, and gives undefined for a loop', () => {
     expect(tree.realPath('/dangling')).toBe('/no/where')
     expect(tree.follow('/dangling')).toBeUndefined()
     expect(tree.realPath('/loop1')).toBeUndefined()

@@ -55,7 +55,7 @@ export function createUnitTree(entries: readonly UnitTreeEntry[]): UnitTree {
     put(path, 'link' in entry ? { kind: 'link', target: entry.link } : { kind: 'file', content: entry.content })
   }
 
-  /** Walks part by part; `..` is taken from the real directory, as the kernel does. */
+  /** Resolves a path component by component. As in the kernel, `..` applies after symlinks are resolved. */
   const resolve = (path: string, end: 'followed' | 'kept'): string | undefined => {
     const waiting = path.split('/').reverse()
     let real = '/'

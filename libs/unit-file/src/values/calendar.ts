@@ -44,7 +44,7 @@ function isDate(text: string): boolean {
   return isChain(short, years) && isChain(month, months) && isChain(day, days)
 }
 
-/** Years below 100 are of this century up to 69, of the last one from 70. */
+/** Expands a two-digit year: 0 to 69 mean 20xx, and 70 to 99 mean 19xx. */
 function fullYear(digits: string): string {
   const year = Number(digits)
   return String(year < 70 ? year + 2000 : year < 100 ? year + 1900 : year)

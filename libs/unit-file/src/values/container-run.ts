@@ -27,7 +27,7 @@ export function countRunOptions(words: readonly string[]): number {
   return Math.min(count, words.length)
 }
 
-/** The containers that the value of an `Exec…=` starts, also those of commands inside a shell's. */
+/** The containers that an `Exec…=` value starts, including those in a shell script. */
 export function containerRuns(value: string): readonly ContainerRun[] {
   const { words } = wordsUntilError(value, relaxedWords)
   return words.flatMap((word, index) => {

@@ -12,7 +12,7 @@ export type Environment = ReadonlyMap<string, string>
 
 /** A parsed environment file. */
 export type EnvironmentFile = {
-  /** Valid assignments, a later one in place of an earlier one of the same name. */
+  /** The valid assignments. The last one of a name wins. */
   readonly environment: Environment
   /** Assignments that systemd skips with an error message, as written. */
   readonly invalid: readonly string[]

@@ -83,7 +83,7 @@ describe('environment files', () => {
     ])
   })
 
-  it('names what is no assignment and skips lines without one', () => {
+  it('reports invalid assignments and skips lines without “=”', () => {
     expect(parseEnvironmentFile('export A=1\nB\n=x\n1C=2\nD=4')).toEqual({
       environment: new Map([['D', '4']]),
       invalid: ['export A=1', '1C=2'],

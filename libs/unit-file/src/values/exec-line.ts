@@ -11,7 +11,7 @@ export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient'
 
 /** One command: specifiers expanded, variables not. */
 export type ExecCommand = {
-  /** Simplified; without a slash it is searched for when the unit starts. */
+  /** The simplified path of the program. systemd looks up a name without a slash when the unit starts. */
   readonly path: string
   /** `argv[0]` is the path as written, or the word behind an `@` command. */
   readonly argv: readonly string[]
@@ -20,7 +20,7 @@ export type ExecCommand = {
 
 /** The commands of one `Exec…=` value, and systemd's messages about it. */
 export type ExecLine = {
-  /** Commands read before the first error included, as systemd keeps them. */
+  /** The commands before the first error, which systemd keeps. */
   readonly commands: readonly ExecCommand[]
   readonly findings: readonly ValueFinding[]
   /** The error is fatal: systemd refuses the unit. */
@@ -101,7 +101,7 @@ function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string |
   return more ? line.slice(index) : undefined
 }
 
-/** A word with C escapes undone; one that has unknown escapes is kept with a warning. */
+/** Reads a word and decodes its C escapes. Unknown escapes are kept, with a warning. */
 function nextWord(line: string, start: number, { findings }: Parsed): Word | undefined | 'unreadable' {
   const strict = firstWord(line, start, escapedWords)
   if (strict.ok) return strict.value
@@ -122,7 +122,7 @@ function separatorAt(line: string, index: number): ';' | '\\;' | undefined {
   return behind >= line.length || skipSeparators(line, behind) > behind ? separator : undefined
 }
 
-/** Prefix characters in any order, each once; the first that does not fit starts the path. */
+/** Reads the prefixes of a command, in any order and each once. The path starts at the first other character. */
 function readPrefixes(word: string): Prefixes {
   const seen = new Set<ExecFlag>()
   let ownArgv0 = false

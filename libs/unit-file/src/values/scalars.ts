@@ -20,7 +20,7 @@ export function parseBoolean(text: string): boolean | undefined {
   return trueWords.has(word) ? true : falseWords.has(word) ? false : undefined
 }
 
-/** A whole number: decimal, `+5`, `0x5`, `0b1`, `010` or `0o10`; the sign is the caller's business. */
+/** Parses an integer between `min` and `max`: decimal, `+5`, `0x5`, `0b1`, `010` or `0o10`. */
 export function parseInteger(
   text: string,
   { min, max }: { readonly min: number; readonly max: number },
@@ -73,7 +73,7 @@ const timeUnits: TimeUnits = Object.entries({
 /**
  * A sum of times such as `2min 30s`, `1.5h` or `90` (seconds), in microseconds.
  *
- * @returns `infinity` for that word; `undefined` for what is not a time span, or too long
+ * @returns `infinity` for that word; `undefined` for an invalid or overflowing time span
  */
 export const parseTimeSpan = (text: string): bigint | 'infinity' | undefined => sumTimes(text, timeUnits, 1_000_000n)
 

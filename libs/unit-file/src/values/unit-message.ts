@@ -2,7 +2,7 @@
 
 export type MessagePriority = 'error' | 'warning' | 'notice' | 'info'
 
-/** What is wrong with one value. */
+/** The kinds of errors in a value. */
 export type ValueFault =
   /** Not understood, or out of range. */
   | 'bad-value'
@@ -19,7 +19,7 @@ export type ValueFault =
   /** The value is accepted but deprecated. */
   | 'obsolete'
 
-/** What is wrong with a line, whatever its value. */
+/** The kinds of errors in a line, apart from its value. */
 export type LineFault =
   | 'not-utf-8'
   | 'bad-header'
@@ -55,7 +55,7 @@ export type ValueFinding = {
   readonly priority: MessagePriority
   /** systemd's exact message. */
   readonly text: string
-  /** The part of the value that it is about; absent: all of it. */
+  /** The offending part of the value; absent if the message concerns the whole value. */
   readonly part?: string | undefined
 }
 
@@ -80,7 +80,7 @@ export type UnitMessage = {
   readonly line?: number | undefined
   /** Path of the file, where it is known. */
   readonly file?: string | undefined
-  /** The name that this is about, where it is not the unit's main one. */
+  /** The alias that the message concerns, if it is not the unit's primary name. */
   readonly unit?: string | undefined
 }
 

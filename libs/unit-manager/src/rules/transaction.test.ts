@@ -24,7 +24,7 @@ const startsOf = (graph: UnitGraph, name: string, options = idle): readonly stri
 }
 
 describe('a start', () => {
-  it('pulls in what is required and wanted, all the way down', () => {
+  it('pulls in Requires= and Wants= transitively', () => {
     const graph = graphOf({ a: { requires: ['b'] }, b: { wants: ['c', 'missing'] }, c: {}, other: {} })
     expect(startsOf(graph, 'a')).toEqual(['a', 'b', 'c'])
   })
@@ -53,12 +53,12 @@ describe('a start', () => {
     expect(startsOf(graph, 'a', { ...idle, problemOf: () => 'it is bad' })).toBe('it is bad')
   })
 
-  it('does not start what it has as Requisite=', () => {
+  it('does not start a Requisite= dependency', () => {
     const graph = graphOf({ a: { requisite: ['b'] }, b: {} })
     expect(startsOf(graph, 'a')).toContain('is not active')
   })
 
-  it('stops what conflicts, from either side', () => {
+  it('stops conflicting units, whichever side declares Conflicts=', () => {
     const graph = graphOf({ a: { conflicts: ['b'] }, b: {}, c: { requires: ['b'] } })
     const isUp = (name: string): boolean => name !== 'a'
     expect(planStart(graph, 'a', { ...idle, isUp })).toMatchObject({ value: { stops: ['b', 'c'], starts: ['a'] } })
