@@ -100,7 +100,7 @@ module.exports = {
           // `@cluster/trust/files`: the storage ports on disk.
           '^libs/trust/src/trust-directory\\.ts$',
           // The data directory, for findRole and openProxy.
-          '^libs/kv-server/src/discovery/notes\\.ts$',
+          '^libs/kv-server/src/discovery/cluster-files\\.ts$',
         ],
       },
       to: {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { configOf } from './config.ts'
+import { parseKvdConfig } from './config.ts'
 import { readFlags } from './flags.ts'
 
 function config(...argv: readonly string[]) {
   const outcome = readFlags(argv, {}, '')
   if (outcome.kind !== 'run') throw new Error(`${argv.join(' ')}: ${outcome.kind}`)
-  return configOf(outcome.settings, (directory) => directory === 'used')
+  return parseKvdConfig(outcome.settings, (directory) => directory === 'used')
 }
 
 const urls = ['--listen-client-urls', 'https://127.0.0.1:1', '--advertise-client-urls', 'https://127.0.0.1:1']

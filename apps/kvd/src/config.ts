@@ -55,7 +55,7 @@ type TlsFiles = {
  *
  * @param hasLog whether a data directory already has a log; the membership in the log overrides the flags
  */
-export function configOf(
+export function parseKvdConfig(
   { values, sources }: Settings,
   hasLog: (directory: string) => boolean,
 ): Result<KvdConfig, string> {

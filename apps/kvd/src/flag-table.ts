@@ -3,14 +3,14 @@
  * ours. `dataDir` is `--data-dir` and ETCD_DATA_DIR.
  */
 import type { Flag } from '@cluster/cli'
-import { addresses, count, names, text, toggle, urls } from './flag-types.ts'
+import { countFlag, listenUrlsFlag, nameListFlag, textFlag, toggleFlag, urls } from './flag-types.ts'
 
 const member = {
-  name: text('default', 'name of this member'),
-  dataDir: text('', 'data directory; default: NAME.etcd in the working directory'),
-  walDir: text('', 'refused: the log belongs to the data directory'),
-  snapshotCount: count(10_000, 'number of entries between two snapshots'),
-  listenClientUrls: addresses(
+  name: textFlag('default', 'name of this member'),
+  dataDir: textFlag('', 'data directory; default: NAME.etcd in the working directory'),
+  walDir: textFlag('', 'refused: the log belongs to the data directory'),
+  snapshotCount: countFlag(10_000, 'number of entries between two snapshots'),
+  listenClientUrls: listenUrlsFlag(
     ['http://localhost:2379', 'http://localhost:4001'],
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
   ),
@@ -18,15 +18,15 @@ const member = {
     ['http://localhost:2380', 'http://localhost:7001'],
     'addresses for other members; opened when there are others, or when this flag is set',
   ),
-  heartbeatInterval: count(100, 'milliseconds between heartbeats of the leader'),
-  electionTimeout: count(
+  heartbeatInterval: countFlag(100, 'milliseconds between heartbeats of the leader'),
+  electionTimeout: countFlag(
     1000,
     'milliseconds without a heartbeat before an election; a request fails after 5 s + 2 × this',
   ),
-  maxSnapshots: count(5, 'number of snapshots to keep; 0: all'),
-  maxWals: count(5, 'no effect: the log keeps what a snapshot needs, and reuses its files'),
-  cors: names('web sites whose pages may send requests, comma separated; *: all'),
-  hostWhitelist: names(
+  maxSnapshots: countFlag(5, 'number of snapshots to keep; 0: all'),
+  maxWals: countFlag(5, 'no effect: the log keeps what a snapshot needs, and reuses its files'),
+  cors: nameListFlag('web sites whose pages may send requests, comma separated; *: all'),
+  hostWhitelist: nameListFlag(
     'host names that http clients may use, comma separated, besides IP addresses, localhost and the client URLs; *: any. If not set, only loopback addresses and sockets check the name',
   ),
 }
@@ -37,60 +37,62 @@ const clustering = {
     ['http://localhost:2380', 'http://localhost:7001'],
     'peer URLs shown in the member list; with the token, they determine the IDs',
   ),
-  initialCluster: text(
+  initialCluster: textFlag(
     'default=http://localhost:2380,default=http://localhost:7001',
     'members of a new cluster, NAME=URL[,NAME=URL]',
   ),
-  initialClusterState: text(
+  initialClusterState: textFlag(
     'new',
     'new: founds a cluster; existing: joins a running one, to which this member was added',
   ),
-  initialClusterToken: text('etcd-cluster', 'distinguishes clusters with the same URLs'),
-  strictReconfigCheck: toggle(
+  initialClusterToken: textFlag('etcd-cluster', 'distinguishes clusters with the same URLs'),
+  strictReconfigCheck: toggleFlag(
     'refuse a membership change if the members that have started would be no majority after it',
   ),
-  discovery: text('', 'URL at which the members of a new cluster meet; any running kvd makes one at /new?size=N'),
-  discoveryFallback: text('proxy', 'what to do if the cluster at the discovery URL is full: proxy or exit'),
-  discoveryProxy: text('', 'web proxy on the way to the discovery URL: http://HOST:PORT'),
-  discoverySrv: text('', 'domain whose SRV records _etcd-server._tcp or _etcd-server-ssl._tcp name the members'),
+  discovery: textFlag('', 'URL at which the members of a new cluster meet; any running kvd makes one at /new?size=N'),
+  discoveryFallback: textFlag('proxy', 'what to do if the cluster at the discovery URL is full: proxy or exit'),
+  discoveryProxy: textFlag('', 'web proxy on the way to the discovery URL: http://HOST:PORT'),
+  discoverySrv: textFlag('', 'domain whose SRV records _etcd-server._tcp or _etcd-server-ssl._tcp name the members'),
 }
 
 const proxy = {
-  proxy: text('off', 'on: keep no data and pass requests on to the members; readonly: only GET requests'),
-  proxyFailureWait: count(5000, 'milliseconds for which a member that takes no connection is left out'),
-  proxyRefreshInterval: count(30_000, 'milliseconds between two looks at the list of members'),
-  proxyDialTimeout: count(1000, 'milliseconds to connect to a member; 0: no limit'),
-  proxyWriteTimeout: count(5000, 'milliseconds to send a request to a member; 0: no limit'),
-  proxyReadTimeout: count(0, 'milliseconds for which a member may be silent, also in a watch; 0: no limit'),
+  proxy: textFlag('off', 'on: keep no data and pass requests on to the members; readonly: only GET requests'),
+  proxyFailureWait: countFlag(5000, 'milliseconds for which a member that takes no connection is left out'),
+  proxyRefreshInterval: countFlag(30_000, 'milliseconds between two looks at the list of members'),
+  proxyDialTimeout: countFlag(1000, 'milliseconds to connect to a member; 0: no limit'),
+  proxyWriteTimeout: countFlag(5000, 'milliseconds to send a request to a member; 0: no limit'),
+  proxyReadTimeout: countFlag(0, 'milliseconds for which a member may be silent, also in a watch; 0: no limit'),
 }
 
 const security = {
-  certFile: text('', 'certificate for https client URLs (PEM)'),
-  keyFile: text('', 'key of that certificate (PEM, without a passphrase)'),
-  clientCertAuth: toggle('accept only clients with a certificate from the trusted authority'),
-  trustedCaFile: text('', 'certificate of the trusted authority (PEM)'),
-  clientCrlFile: text('', 'refuse clients whose certificate is in this revocation list (PEM)'),
-  autoTls: toggle('make a certificate for https client URLs if none is given: DATA-DIR-tls/client/cert.pem'),
-  caFile: text('', 'deprecated: sets trusted-ca-file and client-cert-auth'),
-  peerCertFile: text('', 'certificate for https peer URLs (PEM)'),
-  peerKeyFile: text('', 'key of that certificate (PEM, without a passphrase)'),
-  peerClientCertAuth: toggle('accept only members with a certificate from the trusted authority'),
-  peerTrustedCaFile: text('', 'certificate of the trusted authority for members (PEM)'),
-  peerAutoTls: toggle('make a certificate for https peer URLs if none is given; members do not check each other then'),
-  peerCrlFile: text('', 'refuse members whose certificate is in this revocation list (PEM)'),
-  peerCaFile: text('', 'deprecated: sets peer-trusted-ca-file and peer-client-cert-auth'),
+  certFile: textFlag('', 'certificate for https client URLs (PEM)'),
+  keyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
+  clientCertAuth: toggleFlag('accept only clients with a certificate from the trusted authority'),
+  trustedCaFile: textFlag('', 'certificate of the trusted authority (PEM)'),
+  clientCrlFile: textFlag('', 'refuse clients whose certificate is in this revocation list (PEM)'),
+  autoTls: toggleFlag('make a certificate for https client URLs if none is given: DATA-DIR-tls/client/cert.pem'),
+  caFile: textFlag('', 'deprecated: sets trusted-ca-file and client-cert-auth'),
+  peerCertFile: textFlag('', 'certificate for https peer URLs (PEM)'),
+  peerKeyFile: textFlag('', 'key of that certificate (PEM, without a passphrase)'),
+  peerClientCertAuth: toggleFlag('accept only members with a certificate from the trusted authority'),
+  peerTrustedCaFile: textFlag('', 'certificate of the trusted authority for members (PEM)'),
+  peerAutoTls: toggleFlag(
+    'make a certificate for https peer URLs if none is given; members do not check each other then',
+  ),
+  peerCrlFile: textFlag('', 'refuse members whose certificate is in this revocation list (PEM)'),
+  peerCaFile: textFlag('', 'deprecated: sets peer-trusted-ca-file and peer-client-cert-auth'),
 }
 
 const logging = {
-  debug: toggle('log everything'),
-  logPackageLevels: text('', 'no effect: use --debug'),
-  logFormat: text('etcd', 'form of the log: etcd, text, json or journal'),
-  enablePprof: toggle('no effect: there is no Go runtime; metrics are at /metrics'),
+  debug: toggleFlag('log everything'),
+  logPackageLevels: textFlag('', 'no effect: use --debug'),
+  logFormat: textFlag('etcd', 'form of the log: etcd, text, json or journal'),
+  enablePprof: toggleFlag('no effect: there is no Go runtime; metrics are at /metrics'),
 }
 
 const unsafe = {
-  forceNewCluster: toggle('start the data directory as a new cluster with one member; it acts only once'),
-  resetRootPasswordFile: text('', 'give the user root the password in this file; use it for one start only'),
+  forceNewCluster: toggleFlag('start the data directory as a new cluster with one member; it acts only once'),
+  resetRootPasswordFile: textFlag('', 'give the user root the password in this file; use it for one start only'),
 }
 
 /** In the order of the help text. */
@@ -112,8 +114,8 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'retry-interval',
     'experimental-gRPC-addr',
     'experimental-auto-compaction-retention',
-  ].map((name) => [name, text('', '')] as const),
-  ...['force', 'snapshot', 'v', 'vv', 'experimental-v3demo'].map((name) => [name, toggle('')] as const),
+  ].map((name) => [name, textFlag('', '')] as const),
+  ...['force', 'snapshot', 'v', 'vv', 'experimental-v3demo'].map((name) => [name, toggleFlag('')] as const),
 ])
 
 /**

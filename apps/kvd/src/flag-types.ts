@@ -4,9 +4,9 @@ import { parseGoBoolean } from '@cluster/go-text'
 import { parseListenAddress } from '@cluster/http'
 import { err, ok, type Result } from '@cluster/prelude'
 
-export const text = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
+export const textFlag = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
-export const toggle = (help: string): Flag<boolean> =>
+export const toggleFlag = (help: string): Flag<boolean> =>
   defineFlag(
     { default: false, help },
     {
@@ -18,7 +18,7 @@ export const toggle = (help: string): Flag<boolean> =>
   )
 
 /** A non-negative integer. */
-export const count = (initial: number, help: string): Flag<number> =>
+export const countFlag = (initial: number, help: string): Flag<number> =>
   defineFlag(
     { default: initial, help },
     {
@@ -50,13 +50,13 @@ const list = (
     },
   )
 
-export const names = (help: string): Flag<readonly string[]> => list([], help, () => undefined)
+export const nameListFlag = (help: string): Flag<readonly string[]> => list([], help, () => undefined)
 
 export const urls = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, urlsProblem)
 
 /** A list of URLs that may include Unix sockets. etcd 2.3 has no sockets; the syntax is that of our other daemons. */
-export const addresses = (initial: readonly string[], help: string): Flag<readonly string[]> =>
+export const listenUrlsFlag = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, (items) => {
     const isUnix = (url: string): boolean => url.startsWith('unix:')
     return socketsProblem(items.filter(isUnix)) ?? urlsProblem(items.filter((url) => !isUnix(url)))

@@ -108,7 +108,7 @@ describe('environment', () => {
     })
   })
 
-  it('warns of a variable that nobody knows', () =>
+  it('warns of an unknown ETCD_ variable', () =>
     expect(read([], { ETCD_NAMES: 'x' })).toMatchObject({
       notes: [{ level: 'warn', text: 'unrecognized environment variable ETCD_NAMES=x' }],
     }))

@@ -16,7 +16,7 @@ export type FlagOutcome =
   | { readonly kind: 'print'; readonly text: string }
   /** A syntax error: printed to stderr, exit code 2. */
   | { readonly kind: 'usage'; readonly message: string; readonly remedy: string }
-  /** Exit code 1. */
+  /** An invalid value: kvd exits with code 1. */
   | { readonly kind: 'refused'; readonly message: string }
 
 /** Parses the arguments and the environment. A flag wins over its variable; an empty variable counts as unset. */

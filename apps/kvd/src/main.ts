@@ -15,7 +15,7 @@ import { hasLog, type Server } from '@cluster/kv-server'
 import { ClusterError, describeError, isClusterError, type Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { composeKvd } from './compose.ts'
-import { configOf, type KvdConfig } from './config.ts'
+import { type KvdConfig, parseKvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'
 import { readFlags } from './flags.ts'
 import { optimizeEarlier } from './v8-tuning.ts'
@@ -86,7 +86,7 @@ async function main(): Promise<void> {
     default:
       outcome satisfies never
   }
-  const read = configOf(outcome.settings, hasLog)
+  const read = parseKvdConfig(outcome.settings, hasLog)
   if (!read.ok) {
     startLog.say('E', `etcdmain: error verifying flags, ${read.error}. See 'kvd --help'.`)
     process.exitCode = 1

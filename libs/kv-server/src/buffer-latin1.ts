@@ -34,4 +34,4 @@ export function createBufferLatin1(): Latin1Codec {
  * Copies a substring. V8 keeps the whole parent string alive while a slice of it is in use, and the history keeps
  * values for long.
  */
-export const detached = (part: ByteString): ByteString => Buffer.from(part, 'latin1').toString('latin1')
+export const copySubstring = (part: ByteString): ByteString => Buffer.from(part, 'latin1').toString('latin1')

@@ -40,7 +40,7 @@ import {
 } from '@cluster/kv-store/v2'
 import { assert, type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/parts'
-import { detached } from './buffer-latin1.ts'
+import { copySubstring } from './buffer-latin1.ts'
 import type { Replica } from './replica/replica.ts'
 
 export type EmbeddedKvOptions = {
@@ -89,7 +89,7 @@ export function createEmbeddedKv({
     }
     const deadlineMs = ttlSeconds === undefined ? undefined : replica.nowMs() + ttlSeconds * 1000
     const applied = await propose(
-      writeCommand(pathOf(key), detached(byteStringOf(value)), deadlineMs, options),
+      writeCommand(pathOf(key), copySubstring(byteStringOf(value)), deadlineMs, options),
       key,
       signal,
     )

@@ -86,7 +86,7 @@ export const removeMemberCommand = (id: string): Command => ({
 })
 
 /** Writes the tombstone of a removed member, so that its ID is never used again. Uses one store index. */
-export const buryMemberCommand = (id: string): Command => ({
+export const tombstoneMemberCommand = (id: string): Command => ({
   kind: 'create',
   path: `${removedPath}/${id}`,
   value: '',

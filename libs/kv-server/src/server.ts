@@ -60,7 +60,7 @@ import type { LogLevel } from './http/local-log.ts'
 import type { MetricsText } from './http/metrics.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
-import { createAuthPart } from './v2/auth.ts'
+import { createAuthHandler } from './v2/auth.ts'
 import { resetRootPassword } from './v2/auth-users.ts'
 import { createMembersPart } from './v2/members.ts'
 
@@ -312,7 +312,7 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
     authorizer,
     gate: options.gate,
     members: createMembersPart({ replica, authorizer, onFailure }),
-    auth: createAuthPart({ replica, authorizer, records, hasher, onFailure }),
+    auth: createAuthHandler({ replica, authorizer, records, hasher, onFailure }),
     name: byteStringOf(options.member?.name ?? defaultMember.name),
     renderMetrics: options.renderMetrics ?? noMetrics,
     meter,

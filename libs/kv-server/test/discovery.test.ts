@@ -5,8 +5,8 @@ import { createHttpClient, type FetchRequest } from '@cluster/http'
 import { silentLogger } from '@cluster/prelude'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { discoverByToken } from '../src/discovery/by-token.ts'
+import { writeClusterFile } from '../src/discovery/cluster-files.ts'
 import { findRole, type RoleOptions } from '../src/discovery/find-role.ts'
-import { writeNote } from '../src/discovery/notes.ts'
 import { type MemoryServer, startMemoryServer } from './memory-server.ts'
 
 let registry: MemoryServer
@@ -138,7 +138,7 @@ describe('the data directory', () => {
   })
 
   it('of a proxy wins over the settings, and is never that of a member too', async () => {
-    writeNote(join(folder, 'a'), 'proxy/cluster', { PeerURLs: ['http://b:2380'] })
+    writeClusterFile(join(folder, 'a'), 'proxy/cluster', { PeerURLs: ['http://b:2380'] })
     const url = await newToken(1)
     expect(await start(url, 'a')).toEqual({ kind: 'proxy', peerUrls: ['http://b:2380'] })
     mkdirSync(join(folder, 'a/log'))

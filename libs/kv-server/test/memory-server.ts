@@ -6,7 +6,7 @@ import { createPasswordChecker } from '../src/auth/passwords.ts'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import { createHandler } from '../src/http/handler.ts'
-import { createAuthPart } from '../src/v2/auth.ts'
+import { createAuthHandler } from '../src/v2/auth.ts'
 import { createMembersPart } from '../src/v2/members.ts'
 import { createMemoryReplica, type MemoryReplica } from './memory-replica.ts'
 
@@ -35,7 +35,7 @@ export async function startMemoryServer(): Promise<MemoryServer> {
     replica,
     authorizer,
     members: createMembersPart({ replica, authorizer }),
-    auth: createAuthPart({ replica, authorizer, records, hasher }),
+    auth: createAuthHandler({ replica, authorizer, records, hasher }),
     name: 'default',
     renderMetrics: () => Promise.resolve({ contentType: 'text/plain; version=0.0.4', text: 'etcd_memory 1\n' }),
     setLogLevel: () => undefined,

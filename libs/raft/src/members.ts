@@ -35,7 +35,7 @@ export class Members {
     return this.#configuration
   }
 
-  /** The configuration that was in force when `index` was applied. Undefined: that is too long ago. */
+  /** The configuration that was in force when `index` was applied. Undefined if that entry has been compacted. */
   configurationAt(index: number): Configuration | undefined {
     return this.#history.findLast((since) => since.index <= index)?.configuration
   }

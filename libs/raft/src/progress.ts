@@ -29,7 +29,7 @@ export class Progress {
   snapshotIndex = 0
   /** Whether the follower has responded since the last CheckQuorum. */
   isActive = false
-  /** The latest round of heartbeats that it answered. */
+  /** The latest heartbeat round that the follower has answered. */
   round = 0
   vote: boolean | undefined
 

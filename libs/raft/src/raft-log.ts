@@ -23,7 +23,7 @@ const nothing: readonly Entry[] = []
 export class RaftLog {
   /** The latest stored snapshot, sent to followers that need compacted entries. */
   #snapshot: Snapshot
-  /** The entry before the first one held. */
+  /** The index of the last compacted entry, just before the first one in memory. */
   #baseIndex: number
   #baseTerm: number
   #entries: Entry[]
@@ -77,12 +77,12 @@ export class RaftLog {
   get applied(): number {
     return this.#applied
   }
-  /** When the oldest write began that is not durable yet. */
+  /** The tick at which the oldest pending write began; undefined if all writes are durable. */
   get oldestWriteTick(): number | undefined {
     return this.#writes[0]?.tick
   }
 
-  /** Undefined: the entry is compacted, or not there yet. */
+  /** The term of an entry. Undefined if the entry is compacted, or not in the log yet. */
   termAt(index: number): number | undefined {
     return index === this.#baseIndex ? this.#baseTerm : this.#entries[index - this.#baseIndex - 1]?.term
   }
@@ -193,7 +193,7 @@ export class RaftLog {
     return entries
   }
 
-  /** All writes up to this number are durable. */
+  /** Marks the writes of all `Ready`s up to this number as durable. */
   persisted(number: number, tick: number): void {
     for (let write = this.#writes[0]; write !== undefined && write.number <= number; write = this.#writes[0]) {
       this.#durable = Math.max(this.#durable, write.upTo)

@@ -55,7 +55,7 @@ export class ReadQueue {
     return this.#takeWhile((read) => read.round <= round)
   }
 
-  /** Takes out the reads that came before this tick. */
+  /** Removes and returns the reads that were queued before this tick. */
   takeOlderThan(tick: number): readonly WaitingRead[] {
     return this.#takeWhile((read) => read.tick < tick)
   }

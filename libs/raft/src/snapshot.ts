@@ -3,7 +3,7 @@ import { type Configuration, emptyConfiguration } from './configuration.ts'
 import { type MemberId, noData } from './entry.ts'
 
 export type Snapshot = {
-  /** The last entry that is in it. */
+  /** The index of the last entry that the snapshot includes. */
   readonly index: number
   readonly term: number
   /** The cluster's membership as of that entry. */

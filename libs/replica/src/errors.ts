@@ -70,7 +70,7 @@ export const foreignData = (self: string, others: readonly string[]): ReplicaErr
     { hint: 'if the others are gone for good, start it once with isForcedNewCluster' },
   )
 
-export const wasRemoved = (): ReplicaError =>
+export const memberRemovedError = (): ReplicaError =>
   new ReplicaError('replica/removed', 'this member has been removed from its cluster', {
     hint: 'delete its data directory; it can join again as a new member',
   })

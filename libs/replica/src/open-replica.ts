@@ -19,11 +19,11 @@ import { checkClusterIsLost } from './transport/probe-cluster.ts'
 import {
   type Codec,
   type Envelope,
+  type EnvelopeOutcome,
   envelopeCodec,
   envelopeKind,
-  json,
+  jsonCodec,
   type Member,
-  type Result,
   type WithMembership,
   withMembership,
 } from './with-membership.ts'
@@ -92,7 +92,7 @@ export interface Replica<Command, Outcome> extends AsyncDisposable {
 export async function openReplica<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
 ): Promise<Replica<Command, Outcome>> {
-  const codec: Codec<Command> = options.codec ?? json
+  const codec: Codec<Command> = options.codec ?? jsonCodec
   const place = resolveSettings(options)
   const state = withMembership(options.machine, codec)
   const running = await start(options, place, state)
@@ -109,7 +109,7 @@ export async function openReplica<Command, Outcome>(
     const self: Member = { id: options.id, url: place.url, hasStarted: true }
     const known = state.members().find(({ id }) => id === self.id)
     if (known?.hasStarted !== true || known.url !== self.url)
-      await commit(running, { kind: envelopeKind.started, content: json.encode(self) })
+      await commit(running, { kind: envelopeKind.started, content: jsonCodec.encode(self) })
   } catch (error) {
     await close()
     throw error
@@ -146,7 +146,7 @@ async function start<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
   { clusterId, founding, peerPort }: ResolvedSettings,
   { machine, membership }: WithMembership<Outcome>,
-): Promise<RunningReplica<Envelope, Result<Outcome>>> {
+): Promise<RunningReplica<Envelope, EnvelopeOutcome<Outcome>>> {
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
   const pipeline = await openPipeline({
     workerFile: options.workerFile ?? usualWorker(log),

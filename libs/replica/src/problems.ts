@@ -4,7 +4,7 @@
 import type { Logger } from '@cluster/prelude'
 
 /** Problem texts by topic. A text is a short title, a colon, and the details. */
-export type Findings = Readonly<Record<string, string>>
+export type ProblemsByTopic = Readonly<Record<string, string>>
 
 /** A problem ends when it has not been reported for this long. */
 const lastsSeconds = 4
@@ -23,7 +23,7 @@ export class Problems {
     return [...this.#open.values()].map(({ text }) => text)
   }
 
-  note(findings: Findings): void {
+  note(findings: ProblemsByTopic): void {
     for (const [topic, text] of Object.entries(findings)) {
       const logged = this.#open.get(topic)?.logged ?? new Set()
       this.#open.set(topic, { text, logged, secondsLeft: lastsSeconds })
@@ -43,9 +43,11 @@ export class Problems {
   }
 }
 
-export const slowDisk: Findings = { disk: 'slow disk: flushes of the log take more than 0.1 s' }
-export const flood: Findings = { flood: 'too many writes wait: new ones are refused until those are committed' }
-export const noTime: Findings = {
+export const slowDiskProblem: ProblemsByTopic = { disk: 'slow disk: flushes of the log take more than 0.1 s' }
+export const tooManyWritesProblem: ProblemsByTopic = {
+  tooManyWritesProblem: 'too many writes wait: new ones are refused until those are committed',
+}
+export const noClusterTimeProblem: ProblemsByTopic = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",
 }
 
@@ -56,11 +58,11 @@ export const noTime: Findings = {
  * @param skews the wall clocks minus the cluster time
  * @param offsetMs the skew that the last clock reset has recorded
  */
-export function clockFindings(
+export function clockProblems(
   { ownMs, majorityMs }: { readonly ownMs: number; readonly majorityMs: number | undefined },
   offsetMs: number,
   hint = 'check the clocks',
-): Findings {
+): ProblemsByTopic {
   const cluster = describeSkew(offsetMs - (majorityMs ?? offsetMs))
   if (cluster !== undefined)
     return { clock: `the cluster's time is ${cluster} the clocks of most members: TTLs run as before; ${hint}` }

@@ -33,17 +33,17 @@ export const envelopeKind = {
 export type Envelope = { readonly kind: number; readonly content: Uint8Array }
 
 /** The outcome of an envelope. Undefined if it was not a command for the state machine. */
-export type Result<Outcome> = { readonly outcome: Outcome } | undefined
+export type EnvelopeOutcome<Outcome> = { readonly outcome: Outcome } | undefined
 
 export type WithMembership<Outcome> = {
-  readonly machine: StateMachine<Envelope, Result<Outcome>>
+  readonly machine: StateMachine<Envelope, EnvelopeOutcome<Outcome>>
   readonly membership: MembershipStore
   readonly members: () => readonly Member[]
 }
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
-export const json = {
+export const jsonCodec = {
   encode: (value: unknown): Uint8Array => {
     const text: string | undefined = JSON.stringify(value)
     // Such a command could not be decoded, and would end every member that applies it.
@@ -110,10 +110,10 @@ export function withMembership<Command, Outcome>(
   }
 
   const { deadlines } = inner
-  const machine: StateMachine<Envelope, Result<Outcome>> = {
+  const machine: StateMachine<Envelope, EnvelopeOutcome<Outcome>> = {
     apply: ({ kind, content }, at) => {
       if (kind === envelopeKind.command) return { outcome: inner.apply(codec.decode(content), at) }
-      if (kind === envelopeKind.started) put(json.decode(content))
+      if (kind === envelopeKind.started) put(jsonCodec.decode(content))
       return undefined
     },
     *snapshot() {
@@ -121,7 +121,7 @@ export function withMembership<Command, Outcome>(
       try {
         // Taken before the member list is yielded, so that both show the same entry.
         let part = parts.next()
-        yield json.encode(listed)
+        yield jsonCodec.encode(listed)
         for (; part.done !== true; part = parts.next()) yield part.value
       } finally {
         parts.return?.()
@@ -132,7 +132,7 @@ export function withMembership<Command, Outcome>(
       try {
         const first = await rest.next()
         assert(first.done !== true, 'a snapshot has a list of members')
-        const restored = json.decode<Listed>(first.value)
+        const restored = jsonCodec.decode<Listed>(first.value)
         await inner.restore({ [Symbol.asyncIterator]: () => rest })
         listed = restored
       } finally {

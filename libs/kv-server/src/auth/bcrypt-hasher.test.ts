@@ -30,7 +30,7 @@ describe('bcrypt', () => {
     expect(verifyPassword('\xff', replaced)).toBe(false)
   })
 
-  it('is a hasher in the thread that asks', async () => {
+  it('the blocking hasher hashes and verifies in the calling thread', async () => {
     const hasher = createBlockingHasher({ cost: 4 })
     expect(await hasher.verify('pw', await hasher.hash('pw'))).toBe(true)
   })

@@ -16,7 +16,7 @@ export type Gate = (
   client: Pick<Exchange, 'peer' | 'method'>,
 ) => ((request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined) | undefined
 
-export const valuesIn =
+export const createValueLookup =
   (store: Store) =>
   (key: ByteString): ByteString | undefined =>
     store.valueOf(`/1${key}`)

@@ -4,7 +4,7 @@ import {
   createPasswordChecker,
   type PasswordChecker,
   type PasswordCheckerOptions,
-  type PasswordFinding,
+  type PasswordCheckResult,
   type PasswordHasher,
 } from './passwords.ts'
 
@@ -47,7 +47,7 @@ function createCase(options: Partial<PasswordCheckerOptions> = {}) {
     onFailure,
     ...options,
   })
-  const answers: PasswordFinding[] = []
+  const answers: PasswordCheckResult[] = []
   const check = (user: string, password: string, hash = 'hash of pw'): void =>
     checker.check(user, password, hash, from('10.0.0.1'), (finding) => answers.push(finding))
   return { ...slow, checker, check, answers, failures }
@@ -106,7 +106,7 @@ describe('passwords', () => {
     expect(asked).toEqual(['pw', 'bpw', 'pw'])
   })
 
-  it('are remembered for so many users', async () => {
+  it('are cached for a limited number of users', async () => {
     const { check, asked, finish } = createCase({ usersMax: 2 })
     for (const user of ['a', 'b', 'c']) {
       check(user, 'pw')
@@ -116,7 +116,7 @@ describe('passwords', () => {
     expect(asked).toHaveLength(4)
   })
 
-  it('are neither right nor wrong when nobody can compare them, and it is told why', async () => {
+  it('are reported as unchecked when the hasher fails, and the error is passed on', async () => {
     const { check, answers, failures, finish } = createCase()
     check('bob', 'boom')
     await finish()
@@ -149,7 +149,7 @@ describe('a flood of wrong passwords', () => {
     expect(asked).toHaveLength(2)
   })
 
-  it('is told of with the address, each refusal once', async () => {
+  it("is reported once per refusal, with the client's address", async () => {
     const refusals: string[] = []
     const { checker, finish } = createCase({
       onRefusal: (finding, address) => refusals.push(`${finding} ${address}`),
@@ -205,9 +205,9 @@ describe('a refusal', () => {
     expect(found).toEqual(['bob at 700', 'eve at 1050'])
   })
 
-  it('does not hold back who is let in', async () => {
+  it('does not delay a client with the right password', async () => {
     const { checker, finish } = createCase(createStandingClock())
-    const found: PasswordFinding[] = []
+    const found: PasswordCheckResult[] = []
     checker.check('bob', 'pw', 'hash of pw', from('10.0.0.1'), (finding) => found.push(finding))
     await finish()
     expect(found).toEqual(['right'])

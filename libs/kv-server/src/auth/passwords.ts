@@ -10,8 +10,8 @@ import { hash as digestOf } from 'node:crypto'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import { processTimers, type Timers } from '@cluster/replica/parts'
-import { createPasswordLine } from './password-line.ts'
-import { createRefusalLine } from './refusal-line.ts'
+import { createPasswordCheckQueue } from './password-check-queue.ts'
+import { createRefusalQueue } from './refusal-queue.ts'
 
 /** Hashes passwords and compares them with hashes. Passwords are bytes, one character each. */
 export interface PasswordHasher {
@@ -26,7 +26,7 @@ export interface PasswordHasher {
 }
 
 /** `unchecked`: too many checks are pending for this user, or the hashing thread has ended. */
-export type PasswordFinding = 'right' | 'wrong' | 'unchecked'
+export type PasswordCheckResult = 'right' | 'wrong' | 'unchecked'
 
 /** The client that sent a password. Its address is read only if the password has to be hashed. */
 export type PasswordSource = Pick<Exchange, 'peer'>
@@ -42,7 +42,7 @@ export interface PasswordChecker {
     password: ByteString,
     hash: string | undefined,
     source: PasswordSource,
-    settle: (finding: PasswordFinding) => void,
+    settle: (finding: PasswordCheckResult) => void,
   ): void
 }
 
@@ -55,7 +55,7 @@ export type PasswordCheckerOptions = {
   readonly timers?: Pick<Timers, 'after'>
   readonly monotonicMs?: () => number
   /** Called for each password that was wrong, or was not checked because too many checks are pending. */
-  readonly onRefusal?: (finding: Exclude<PasswordFinding, 'right'>, address: string) => void
+  readonly onRefusal?: (finding: Exclude<PasswordCheckResult, 'right'>, address: string) => void
   /** Called with the error when a password could not be checked. */
   readonly onFailure?: (error: unknown) => void
 }
@@ -63,7 +63,10 @@ export type PasswordCheckerOptions = {
 /** The maximum number of different passwords that one address may have pending for one user. */
 const atOnceMax = 4
 
-/** Just enough to keep the thread busy. Hashing a user's new password waits behind only these. */
+/**
+ * The number of checks handed to the hasher at once: enough to keep its thread busy, and few enough not to delay the
+ * hashing of a new password.
+ */
 const comparedAtOnce = 2
 
 /** Bounds for the delay of a refusal: longer than a hash takes, shorter than client timeouts. */
@@ -72,7 +75,7 @@ const refusalMs = { min: 300, max: 800 }
 type Check = {
   readonly password: ByteString
   readonly hash: string
-  readonly finish: (finding: PasswordFinding) => void
+  readonly finish: (finding: PasswordCheckResult) => void
 }
 
 /**
@@ -90,11 +93,11 @@ export function createPasswordChecker({
   // A secret prefix is as good as an HMAC here, because the digest is never shown, and it costs a third as much.
   const key = Buffer.from(digestKey).toString('hex')
   const known = new Map<ByteString, string>()
-  const waiting = new Map<string, ((finding: PasswordFinding) => void)[]>()
+  const waiting = new Map<string, ((finding: PasswordCheckResult) => void)[]>()
   /** The number of pending checks for each address and user. */
   const openCounts = new Map<string, number>()
-  const line = createPasswordLine<Check>()
-  const answerLater = createRefusalLine({ timers, monotonicMs })
+  const line = createPasswordCheckQueue<Check>()
+  const answerLater = createRefusalQueue({ timers, monotonicMs })
   let comparedNow = 0
   let lastHashMs = 0
 
@@ -121,7 +124,7 @@ export function createPasswordChecker({
       comparedNow += 1
       const { password, hash, finish } = check
       const askedMs = monotonicMs()
-      const end = (finding: PasswordFinding): void => {
+      const end = (finding: PasswordCheckResult): void => {
         comparedNow -= 1
         lastHashMs = monotonicMs() - askedMs
         compareNext()
@@ -162,7 +165,7 @@ export function createPasswordChecker({
       openCounts.set(opener, openCount + 1)
       waiting.set(digest, [settle])
 
-      const settleAll = (finding: PasswordFinding): void => {
+      const settleAll = (finding: PasswordCheckResult): void => {
         const left = (openCounts.get(opener) ?? 1) - 1
         if (left === 0) openCounts.delete(opener)
         else openCounts.set(opener, left)
@@ -170,7 +173,7 @@ export function createPasswordChecker({
         waiting.delete(digest)
         for (const each of settles) each(finding)
       }
-      const finish = (finding: PasswordFinding): void => {
+      const finish = (finding: PasswordCheckResult): void => {
         if (finding === 'right') remember(user, digest)
         if (finding === 'wrong') {
           onRefusal(finding, address)

@@ -175,6 +175,6 @@ const registeredBefore = ({ url, candidate }: TokenOptions): KvServerError =>
     'check --data-dir, and that no other member has the same --initial-advertise-peer-urls. If its data is lost, replace it (kvctl member remove, kvctl member add). A new cluster needs a new discovery URL',
   )
 
-/** The message is worded as in etcd. */
+/** The error for a failed discovery, worded as in etcd. */
 export const discoveryFailed = (reason: string, hint: string): KvServerError =>
   new KvServerError('kv-server/discovery-failed', `failed to join discovery cluster (${reason})`, { hint })

@@ -11,7 +11,7 @@ import { KvServerError } from '../errors.ts'
 import { findCluster } from '../join-cluster.ts'
 import { discoverBySrv, ownSrvUrl, systemDns } from './by-srv.ts'
 import { type Discovered, discoverByToken, discoveryFailed } from './by-token.ts'
-import { hasLog, hasProxyFolder, readNote, writeNote } from './notes.ts'
+import { hasLog, hasProxyFolder, readClusterFile, writeClusterFile } from './cluster-files.ts'
 
 /** The source of the initial member list. */
 export type ClusterSource =
@@ -50,7 +50,7 @@ export type FoundRole =
 export async function findRole(options: RoleOptions): Promise<FoundRole> {
   const { directory, source, intent, log = silentLogger } = options
   if (hasLog(directory)) return memberAgain(options)
-  const remembered = readNote(directory, 'proxy/cluster')?.PeerURLs
+  const remembered = readClusterFile(directory, 'proxy/cluster')?.PeerURLs
   if (Array.isArray(remembered) && remembered.length > 0) {
     log.info(`proxy: using peer urls from cluster file ${join(directory, 'proxy/cluster')}`)
     if (intent !== 'proxy') log.warn('this data directory belongs to a proxy; to start a member, empty it')
@@ -70,7 +70,7 @@ export async function findRole(options: RoleOptions): Promise<FoundRole> {
   const peerUrls = isRenamed ? [await ownSrvUrl(founders.flat(), options, systemDns)] : options.peerUrls
   if (source.kind !== 'list') {
     const all = intent === 'join' ? [...founders, peerUrls] : founders
-    writeNote(directory, '.discovery', { ...readNote(directory, '.discovery'), founders: all })
+    writeClusterFile(directory, '.discovery', { ...readClusterFile(directory, '.discovery'), founders: all })
   }
   if (intent === 'found') return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
   await using client = createHttpClient({ tls: options.peerTls })
@@ -93,7 +93,7 @@ function memberAgain({ directory, peerUrls, source, intent, log = silentLogger }
   }
   if (source.kind === 'token') log.warn('discovery token ignored since a cluster has already been initialized')
   // After a crash the log may still be empty. Without the others' names, this member would found a cluster of its own.
-  const founders = source.kind === 'list' ? source.members : readNote(directory, '.discovery')?.founders
+  const founders = source.kind === 'list' ? source.members : readClusterFile(directory, '.discovery')?.founders
   return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
 }
 
@@ -106,8 +106,8 @@ async function discover(options: RoleOptions): Promise<Discovered> {
   const candidate = {
     name,
     peerUrls,
-    registeredAs: readNote(directory, '.discovery')?.registeredAs,
-    onRegister: (registeredAs: string) => writeNote(directory, '.discovery', { registeredAs }),
+    registeredAs: readClusterFile(directory, '.discovery')?.registeredAs,
+    onRegister: (registeredAs: string) => writeClusterFile(directory, '.discovery', { registeredAs }),
   }
   await using client = createHttpClient()
   return await discoverByToken({

@@ -1,6 +1,6 @@
 /** `/new?size=N`, as on discovery.etcd.io: creates a discovery directory for N members, and answers with its URL. */
 import { randomBytes } from 'node:crypto'
-import type { ApiPart, Authorizer } from '../http/api-ports.ts'
+import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 import { causeOfFailure } from '../v2/errors.ts'
@@ -11,7 +11,7 @@ const methods = ['GET', 'PUT', 'POST']
 const registryKey = '/_etcd/registry'
 
 /** The client needs write permission for the new key. */
-export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): ApiPart {
+export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
   return (exchange, _path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
     const form = Buffer.from(exchange.body.subarray(0, 1024)).toString()

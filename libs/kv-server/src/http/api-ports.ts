@@ -35,4 +35,4 @@ export interface Authorizer {
 }
 
 /** A handler for one part of the API. `path` is a decoded and cleaned byte string; `query` is raw, without `?`. */
-export type ApiPart = (exchange: Exchange, path: ByteString, query: string) => void
+export type RouteHandler = (exchange: Exchange, path: ByteString, query: string) => void

@@ -2,10 +2,10 @@
 import { byteStringOf, describeError, isClusterError } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'
 import { resetClock } from '../replica/reset-clock.ts'
-import type { ApiPart, Authorizer } from './api-ports.ts'
+import type { Authorizer, RouteHandler } from './api-ports.ts'
 import { respondJson, respondMessage, respondMethodNotAllowed, respondNoPermission } from './plain-answers.ts'
 
-export function createClockReset(replica: Replica, authorizer: Authorizer): ApiPart {
+export function createClockReset(replica: Replica, authorizer: Authorizer): RouteHandler {
   return (exchange) => {
     if (exchange.method !== 'POST') return respondMethodNotAllowed(exchange, 'POST')
     authorizer.check(exchange, { kind: 'root' }, (permission) => {

@@ -6,14 +6,14 @@ import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
 import { processTimers, type Timers } from '@cluster/replica/parts'
-import { type Gate, valuesIn } from '../auth/gate.ts'
+import { createValueLookup, type Gate } from '../auth/gate.ts'
 import { createNewToken, newTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
-import { createKeys } from '../v2/keys.ts'
+import { createKeysHandler } from '../v2/keys.ts'
 import { respondMachines } from '../v2/machines.ts'
 import { decodeEscapes, hasControlCharacter, isPlainPath, respondMoved } from '../v2/paths.ts'
 import { createStats } from '../v2/stats.ts'
-import type { ApiPart, Authorizer } from './api-ports.ts'
+import type { Authorizer, RouteHandler } from './api-ports.ts'
 import { createClockReset } from './clock-reset.ts'
 import { createCors } from './cors.ts'
 import { type ProcessFacts, respondDebugVars } from './debug-vars.ts'
@@ -29,9 +29,9 @@ export type HandlerOptions = {
   readonly authorizer: Authorizer
   readonly gate?: Gate | undefined
   /** Serves `/v2/members` and its subpaths. */
-  readonly members: ApiPart
+  readonly members: RouteHandler
   /** Serves `/v2/auth/enable`, `/v2/auth/users`, `/v2/auth/roles` and what is below the last two. */
-  readonly auth: ApiPart
+  readonly auth: RouteHandler
   /** Name of this member. */
   readonly name: ByteString
   /** Renders all metrics of the process. */
@@ -70,12 +70,12 @@ export function createHandler({
   timers = processTimers,
 }: HandlerOptions): ExchangeHandler {
   const metrics = createApiMetrics(meter)
-  const keys = createKeys({ replica, authorizer, gate, timers, events: metrics })
+  const keys = createKeysHandler({ replica, authorizer, gate, timers, events: metrics })
   const stats = createStats({ replica, name, utcOffsetMinutes })
   const health = createHealth({ timeoutMs: healthTimeoutMs, replica, timers })
   const withOrigin = createCors(corsOrigins)
 
-  const routes: ReadonlyMap<ByteString, ApiPart> = new Map<ByteString, ApiPart>([
+  const routes: ReadonlyMap<ByteString, RouteHandler> = new Map<ByteString, RouteHandler>([
     ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
     ['/health', health],
     ['/status', (exchange) => respondStatus(exchange, replica)],
@@ -100,20 +100,23 @@ export function createHandler({
     ['/v2/auth/roles', auth],
   ])
 
-  const partOf = (path: ByteString): ApiPart => {
+  const partOf = (path: ByteString): RouteHandler => {
     const part = routes.get(path)
     if (part !== undefined) return part
     if (path.startsWith('/v2/members/')) return members
     return path.startsWith('/v2/auth/users/') || path.startsWith('/v2/auth/roles/') ? auth : respondNotFound
   }
 
-  const serve: ApiPart = (exchange, path, query) => {
+  const serve: RouteHandler = (exchange, path, query) => {
     // Nearly all requests are for `/v2/keys`, so it is tested first. 47 is the slash.
     if (path.startsWith('/v2/keys') && (path.length === 8 || path.charCodeAt(8) === 47)) {
       keys(exchange, path.slice(8), query)
       return
     }
-    const refusal = gate?.(exchange)?.({ kind: 'route', method: exchange.method, path }, valuesIn(replica.store))
+    const refusal = gate?.(exchange)?.(
+      { kind: 'route', method: exchange.method, path },
+      createValueLookup(replica.store),
+    )
     if (refusal === undefined) partOf(path)(exchange, path, query)
     else respondMessage(exchange, 401, refusal)
   }

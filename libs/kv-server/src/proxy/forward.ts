@@ -25,7 +25,7 @@ export type ForwardOptions = {
 
 /** The limit for the bodies of all requests that wait for a member. */
 const waitingBytesMax = 64 * 1024 * 1024
-/** Requests up to this size always find room, and answers up to this size are passed on in one piece. */
+/** Requests up to this size are exempt from `waitingBytesMax`, and responses up to this size are not streamed. */
 const smallBytes = 16 * 1024
 
 /** Hop-by-hop headers, and the CORS headers, which the proxy sets itself. */
@@ -127,7 +127,7 @@ async function passBack(
   const sizeBytes = status === 204 ? 0 : Number(headerOf(headers, 'content-length'))
   if (sizeBytes <= smallBytes) {
     const whole = await readBytes(body)
-    // For HEAD, the listener sends only the length of what it is given.
+    // For HEAD, the listener sends only the body's length, so a blank body of the right size is passed.
     return exchange.respond(status, head, exchange.method === 'HEAD' ? new Uint8Array(sizeBytes) : whole)
   }
   const stream = exchange.stream(status, head)

@@ -14,8 +14,8 @@ import {
 } from '@cluster/http'
 import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
+import { writeClusterFile } from '../discovery/cluster-files.ts'
 import { newTokenPath } from '../discovery/new-token.ts'
-import { writeNote } from '../discovery/notes.ts'
 import { createCors } from '../http/cors.ts'
 import { decodePath } from '../http/handler.ts'
 import { respondMetrics } from '../http/metrics.ts'
@@ -34,7 +34,7 @@ export type ProxySettings = {
   readonly failureWaitMs?: number
   /** How often the member list is refreshed. Default 30 s. */
   readonly refreshMs?: number
-  /** Default 1 s. */
+  /** The timeout for connecting to a member. Default 1 s. */
   readonly dialTimeoutMs?: number
   /** The timeout for sending a request to a member. Default 5 s. */
   readonly writeTimeoutMs?: number
@@ -134,7 +134,7 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
       peerUrls = found.peerUrls
       if (endpoints.replace(found.clientUrls)) log.info(`proxy: endpoints found ${found.clientUrls.join()}`)
       // Only URLs that have worked are saved, so that a typo in the settings has no effect once it is corrected.
-      if (saved !== peerUrls.join()) writeNote(directory, 'proxy/cluster', { PeerURLs: peerUrls })
+      if (saved !== peerUrls.join()) writeClusterFile(directory, 'proxy/cluster', { PeerURLs: peerUrls })
       saved = peerUrls.join()
       toldFailure = ''
     } catch (error) {

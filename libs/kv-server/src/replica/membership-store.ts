@@ -5,12 +5,12 @@ import { decodeFounders, decodeMembershipChange, entryKind } from '@cluster/repl
 import type { Founder, LoggedChange, MembershipStore } from '@cluster/replica/parts'
 import {
   addMemberCommand,
-  buryMemberCommand,
   deleteTombstoneCommand,
   readMembers,
   readRemovedMembers,
   removeMemberCommand,
   renderMembersForPeers,
+  tombstoneMemberCommand,
   updateMemberCommand,
 } from '../membership.ts'
 
@@ -42,7 +42,7 @@ function commandsOf(change: LoggedChange): readonly Command[] {
     case 'update':
       return [updateMemberCommand(change.id, change.peerUrls)]
     case 'remove':
-      return [removeMemberCommand(change.id), buryMemberCommand(change.id)]
+      return [removeMemberCommand(change.id), tombstoneMemberCommand(change.id)]
     case 'force': {
       const { id, was, dropped } = change
       // A backup has a new cluster ID, so its former members need no tombstones to keep them out.

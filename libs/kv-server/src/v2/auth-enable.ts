@@ -4,7 +4,7 @@ import { enabledPath, renderRole, rolePath, userPath } from '../auth/records.ts'
 import { type Answer, answer, emptyAnswer, internalError, refuseAuth } from './auth-answer.ts'
 import { type AuthContext, type AuthRequest, createRecord, readThroughLog, updateRecord } from './auth-context.ts'
 
-/** GET, PUT and DELETE. */
+/** Serves `/v2/auth/enable`: GET shows whether auth is enabled, PUT enables it, and DELETE disables it. */
 export async function serveEnable(context: AuthContext, { method }: AuthRequest): Promise<Answer> {
   // etcd reads the flag for every method, and once more for a change. The same reads are counted here, so that the
   // stats match.

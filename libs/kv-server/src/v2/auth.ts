@@ -6,7 +6,7 @@ import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
 import { type AuthRecords, countedReads } from '../auth/records.ts'
-import type { ApiPart, Authorizer } from '../http/api-ports.ts'
+import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMessage, respondMethodNotAllowed, respondNoPermission, respondNotFound } from '../http/plain-answers.ts'
 import { bodyText } from '../http/request-body.ts'
 import { NotCommitted } from '../replica/commit.ts'
@@ -18,7 +18,7 @@ import { listRoles, serveRole } from './auth-roles.ts'
 import { listUsers, serveUser } from './auth-users.ts'
 import { causeOfFailure } from './errors.ts'
 
-export type AuthPartOptions = {
+export type AuthHandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
   readonly records: AuthRecords
@@ -28,7 +28,7 @@ export type AuthPartOptions = {
 }
 
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
-export function createAuthPart(options: AuthPartOptions): ApiPart {
+export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
   const context: AuthContext = { replica, records, counted: countedReads(records, replica.store), hasher }
   const inTurn = createTurns()

@@ -47,7 +47,7 @@ export function renderError(code: StoreErrorCode | ApiErrorCode, cause: ByteStri
   return `{"errorCode":${code},"message":"${table[code].message}",${shown}"index":${index}}\n`
 }
 
-/** The cause that goes with 300 for each way a proposal can fail. */
+/** The `cause` text of etcd's error 300 (Raft Internal Error) for a failed proposal. */
 export function causeOfFailure(failure: ProposalFailure): string {
   switch (failure) {
     case 'timeout':

@@ -18,7 +18,7 @@ const keptCount = 1024
 const sharedFromBytes = 16 * 1024
 
 /**
- * @param clockOffsetMs see `renderLifetime`
+ * @param clockOffsetMs see `renderExpirationAndTtl`
  * @param longBytesMax the total size of cached long bodies, not counting those that sockets are still sending. JSON
  *   escaping can make a body six times as long as its value.
  */

@@ -46,7 +46,7 @@ describe('pairs', () => {
     expect(form).toMatchObject({ value: 'body', ttl: '3' })
   })
 
-  it('the short way agrees with the long one', () => {
+  it('the fast path agrees with the full parser', () => {
     const characters = fc.constantFrom('v', 'a', '=', '&', '%', '4', '1', '+', ';', '\xe6')
     fc.assert(
       fc.property(fc.string({ unit: characters, maxLength: 8 }), (tail) => {

@@ -32,7 +32,7 @@ type GoUrl = {
   readonly scheme: string
   /** User and password with their `@`, as sent. */
   readonly user: ByteString
-  /** Decoded. */
+  /** Host and port, with percent escapes decoded. */
   readonly host: ByteString
   readonly path: ByteString
   /** Query and fragment, as sent. */

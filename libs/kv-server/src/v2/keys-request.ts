@@ -90,7 +90,7 @@ type Write = {
   readonly ttl: bigint | undefined
   readonly time: StoreTime
   readonly isRefresh: boolean
-  /** Undefined: no condition. */
+  /** The `prevValue` and `prevIndex` conditions; undefined if there are none. */
   readonly compare: Compare | undefined
 }
 

@@ -26,7 +26,7 @@ export type KeysAnswers = {
    * @param readAgain repeats the read and answers; called if a large answer had to be queued
    */
   readonly outcome: (exchange: Exchange, path: StorePath, applied: Applied, readAgain: () => void) => void
-  /** Header lines up to the number of X-Etcd-Index, for errors. */
+  /** The start of an error's header lines, ending with `X-Etcd-Index: `. The caller appends the index. */
   readonly errorHeadStart: string
 }
 

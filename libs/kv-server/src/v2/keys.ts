@@ -7,8 +7,8 @@ import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/parts'
-import { describeRequest, type Gate, valuesIn } from '../auth/gate.ts'
-import { detached } from '../buffer-latin1.ts'
+import { createValueLookup, describeRequest, type Gate } from '../auth/gate.ts'
+import { copySubstring } from '../buffer-latin1.ts'
 import type { Authorizer, Permission } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
 import type { Replica, Settled } from '../replica/replica.ts'
@@ -47,7 +47,7 @@ const endsWithSlash = (key: ByteString): boolean => key.charCodeAt(key.length - 
 /** Converts the path after `/v2/keys` to a store path. The input is already clean, except for a trailing slash. */
 const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${key.slice(0, -1)}` : `/1${key}`)
 
-export function createKeys({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
+export function createKeysHandler({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
   const bodies = createEventBodies(() => replica.clockOffsetMs())
   const answers = createKeysAnswers({ replica, bodies, sliced: createSlicedAnswers({ timers }) })
   const watches = createWatches({ replica, answers, bodies, timers })
@@ -101,7 +101,7 @@ export function createKeys({ replica, authorizer, gate, timers, events }: KeysOp
     if (check === undefined) return undefined
     if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return undefined
     const command = request.kind === 'propose' ? request.command : undefined
-    return check(describeRequest(replica.store, path, command, replica.nowMs()), valuesIn(replica.store))
+    return check(describeRequest(replica.store, path, command, replica.nowMs()), createValueLookup(replica.store))
   }
 
   const perform = (
@@ -191,7 +191,7 @@ function requestOf(
   }
   const cause = query === '' ? undefined : addFields(form, query)
   if (cause !== undefined) return { kind: 'refused', code: 210, cause }
-  if (form.value !== undefined) form.value = detached(form.value)
+  if (form.value !== undefined) form.value = copySubstring(form.value)
   return parseKeysRequest(method, path, form, { nowMs: replica.nowMs(), offsetMs: replica.clockOffsetMs() })
 }
 

@@ -11,7 +11,7 @@ const differenceMaxMs = 9_223_372_036_854.775
  *
  * @param offsetMs the replica's `clockOffsetMs`, which turns the deadline into a calendar time
  */
-export function renderLifetime(deadlineMs: DeadlineMs, nowMs: number, offsetMs = 0): ByteString {
+export function renderExpirationAndTtl(deadlineMs: DeadlineMs, nowMs: number, offsetMs = 0): ByteString {
   if (deadlineMs === undefined) return ''
   const ttl = secondsLeft(deadlineMs, nowMs)
   return `,"expiration":"${renderGoTime(deadlineMs + offsetMs, 0)}"${ttl === 0 ? '' : `,"ttl":${ttl}`}`

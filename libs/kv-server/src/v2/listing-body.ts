@@ -2,8 +2,8 @@
 import { escapeGoJson } from '@cluster/go-text'
 import type { ListedNode, ListedPart, Listing, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import { renderLifetime } from './lifetime.ts'
-import { renderIndexes, renderNode, renderNodeStart, shownKey } from './node-json.ts'
+import { renderExpirationAndTtl } from './lifetime.ts'
+import { renderIndexes, renderKey, renderNode, renderNodeStart } from './node-json.ts'
 
 /** The body of an answer that may be too large for one turn. */
 export interface SlicedBody {
@@ -45,7 +45,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
     leave(node.depth)
     const parent = stack.at(-1)
     let key = ''
-    if (parent === undefined) key = shownKey(path)
+    if (parent === undefined) key = renderKey(path)
     else {
       text += parent.hasNodes ? ',' : ',"nodes":['
       parent.hasNodes = true
@@ -57,7 +57,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
     } else if (node.bytesLeft === 0) text += renderNode(node, key, nowMs, offsetMs)
     else {
       text += `{"key":"${key}","value":"`
-      valueEnd = `"${renderLifetime(node.deadlineMs, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+      valueEnd = `"${renderExpirationAndTtl(node.deadlineMs, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
     }
   }
 

@@ -11,7 +11,7 @@ import {
   ChangeRefused,
   type MembershipChange,
 } from '@cluster/replica/parts'
-import type { ApiPart, Authorizer } from '../http/api-ports.ts'
+import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answers.ts'
 import { bodyText } from '../http/request-body.ts'
 import {
@@ -37,7 +37,7 @@ export type MembersOptions = {
 type Answer = { readonly status: number; readonly message: ByteString }
 
 /** Serves `/v2/members` and its subpaths. */
-export function createMembersPart({ replica, authorizer, onFailure = () => {} }: MembersOptions): ApiPart {
+export function createMembersPart({ replica, authorizer, onFailure = () => {} }: MembersOptions): RouteHandler {
   const { store } = replica
 
   const head = (type: string): string => `${type}X-Etcd-Cluster-Id: ${replica.status.clusterId}\r\n`

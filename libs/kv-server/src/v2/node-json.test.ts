@@ -39,7 +39,7 @@ it('does not say of an expired directory that it was one (ttl-expire-dir)', () =
   )
 })
 
-it('is made once for all who are told, and long ones are the same memory', () => {
+it('is rendered once for all watchers, and a long one shares its buffer', () => {
   const bodies = createEventBodies(() => 0)
   const [short, long] = eventsOf(set('/1/a', 'x'), set('/1/b', 'x'.repeat(20_000)))
   if (short === undefined || long === undefined) throw new Error('no events')
@@ -48,7 +48,7 @@ it('is made once for all who are told, and long ones are the same memory', () =>
   expect(Buffer.from(bodies.sharedOf(long)).toString()).toBe(renderEvent(long))
 })
 
-it('is not kept when others were made since that take too much room', () => {
+it('is evicted when newer bodies exceed the cache size', () => {
   const bodies = createEventBodies(() => 0, 50_000)
   const long = (name: string): Command => set(`/1/${name}`, 'x'.repeat(20_000))
   const events = eventsOf(long('a'), long('b'), long('c'))

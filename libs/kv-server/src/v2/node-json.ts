@@ -1,19 +1,19 @@
 /**
  * Renders store nodes as JSON, with the fields in etcd's order (docs/rules/etcd-v2.md §1.8). Bodies end with a newline.
- * `nowMs` and `offsetMs` are as in `renderLifetime`.
+ * `nowMs` and `offsetMs` are as in `renderExpirationAndTtl`.
  */
 import { escapeGoJson } from '@cluster/go-text'
 import { clientPath, type StoreEvent, type StoreNode, type StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import { renderLifetime } from './lifetime.ts'
+import { renderExpirationAndTtl } from './lifetime.ts'
 
 /** The JSON-escaped key of the node at a path. Empty for the root of the key space, and for the root of the store. */
-export const shownKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(clientPath(path)))
+export const renderKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(clientPath(path)))
 
 /** Renders the response body for an event. */
 export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {
   const { action, path, node, previous, timeMs } = event
-  const key = shownKey(path)
+  const key = renderKey(path)
   const now = node === undefined ? renderRemoved(event, key) : renderNode(node, key, timeMs, offsetMs)
   const before = previous === undefined ? '' : `,"prevNode":${renderNode(previous, key, timeMs, offsetMs)}`
   return `{"action":"${action}","node":${now}${before}}\n`
@@ -21,7 +21,7 @@ export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {
 
 /** Renders the response body for a read of one value. */
 export const renderFile = (node: StoreNode, path: StorePath, nowMs: number, offsetMs = 0): ByteString =>
-  `{"action":"get","node":${renderNode(node, shownKey(path), nowMs, offsetMs)}}\n`
+  `{"action":"get","node":${renderNode(node, renderKey(path), nowMs, offsetMs)}}\n`
 
 function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString): ByteString {
   // etcd omits `"dir":true` from the node of an expired directory: ttl-expire-dir.json.
@@ -40,7 +40,7 @@ export function renderNodeStart(
   nowMs: number,
   offsetMs: number,
 ): ByteString {
-  const lifetime = renderLifetime(deadlineMs, nowMs, offsetMs)
+  const lifetime = renderExpirationAndTtl(deadlineMs, nowMs, offsetMs)
   const named = key === '' ? '' : `"key":"${key}",`
   if (value === undefined) return `${named}"dir":true${lifetime}`
   return `${named}"value":"${isPlain ? value : escapeGoJson(value)}"${lifetime}`

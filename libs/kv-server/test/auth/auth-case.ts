@@ -6,7 +6,7 @@ import { createPasswordChecker, type PasswordHasher } from '../../src/auth/passw
 import { createAuthRecords } from '../../src/auth/records.ts'
 import { createHandler } from '../../src/http/handler.ts'
 import { addMemberCommand, clusterVersionCommand, publishMemberCommand } from '../../src/membership.ts'
-import { createAuthPart } from '../../src/v2/auth.ts'
+import { createAuthHandler } from '../../src/v2/auth.ts'
 import { createMembersPart } from '../../src/v2/members.ts'
 import { type FakeAnswer, FakeExchange } from '../fake-exchange.ts'
 import { createMemoryReplica, type MemoryReplica } from '../memory-replica.ts'
@@ -56,7 +56,7 @@ export function createAuthCase({
     replica,
     authorizer,
     members: createMembersPart({ replica, authorizer, onFailure }),
-    auth: createAuthPart({ replica, authorizer, records, hasher, onFailure }),
+    auth: createAuthHandler({ replica, authorizer, records, hasher, onFailure }),
     name: 'default',
     renderMetrics: () => Promise.resolve({ contentType: 'text/plain', text: '' }),
     setLogLevel: () => undefined,

@@ -1,7 +1,7 @@
 /** Constructs the components of the apply thread and connects them. replica-loop.ts drives them. */
 import { createClusterTime } from '../cluster-time.ts'
-import { wasRemoved } from '../errors.ts'
-import { noTime, slowDisk } from '../problems.ts'
+import { memberRemovedError } from '../errors.ts'
+import { noClusterTimeProblem, slowDiskProblem } from '../problems.ts'
 import type { Opened } from '../threads/messages.ts'
 import { Applier } from './applier.ts'
 import { ClockSkews } from './clock-skews.ts'
@@ -53,7 +53,7 @@ export function createComponents<Command, Outcome>(
     policy: options.membershipPolicy,
     appliedIndex: (): number => applier.index,
     nowMs: time.nowMs,
-    onRemoved: () => timers.after(removedExitDelayMs, () => fail(wasRemoved())),
+    onRemoved: () => timers.after(removedExitDelayMs, () => fail(memberRemovedError())),
   })
   const electorate = { self: () => identity().memberId, voters: () => membership.configuration.voters }
   const clockOffsetMs = options.clockReset?.offsetMs ?? (() => 0)
@@ -67,7 +67,7 @@ export function createComponents<Command, Outcome>(
     isLeader,
     ...electorate,
     send: (request) => link.trySend({ type: 'clock-request', request }),
-    onWaiting: () => health.problems.note(noTime),
+    onWaiting: () => health.problems.note(noClusterTimeProblem),
   })
   const proposals = new Proposals<Command, Outcome>({
     pipeline,
@@ -79,7 +79,7 @@ export function createComponents<Command, Outcome>(
     entryBytesMax: options.entryBytesMax,
     timeoutMs,
     // With several members the cause may be the network; the consensus thread reports which it is.
-    onSlow: () => health.problems.note(membership.members.length === 1 ? slowDisk : {}),
+    onSlow: () => health.problems.note(membership.members.length === 1 ? slowDiskProblem : {}),
     onFailed: health.noteFailedProposal,
   })
   const reads = new Reads({

@@ -3,7 +3,7 @@ import { assert, type Logger, type Meter } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
-import { flood, Problems, slowDisk } from '../problems.ts'
+import { Problems, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
 import type { ProposalFailure } from '../replica.ts'
 import type { StateContent } from '../state-machine.ts'
 import type { Flush } from '../threads/pipeline-memory.ts'
@@ -53,12 +53,12 @@ export class ReplicaHealth {
   readonly noteFlush = ({ seconds, entries }: Flush): void => {
     this.metrics.flushed(seconds, entries)
     this.#slowFlushesSeconds = seconds > slowFlushSeconds ? this.#slowFlushesSeconds + seconds : 0
-    if (this.#slowFlushesSeconds > slowSeconds) this.problems.note(slowDisk)
+    if (this.#slowFlushesSeconds > slowSeconds) this.problems.note(slowDiskProblem)
   }
 
   readonly noteFailedProposal = (failure: ProposalFailure): void => {
     this.metrics.proposalFailed(failure)
-    if (failure === 'too-many') this.problems.note(flood)
+    if (failure === 'too-many') this.problems.note(tooManyWritesProblem)
   }
 
   compareHashes(self: MemberId, voters: readonly MemberId[]): void {

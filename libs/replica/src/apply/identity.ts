@@ -1,6 +1,6 @@
 /** Checks at start that the data directory belongs to the member that was configured. */
 import type { MemberId } from '@cluster/raft'
-import { foreignData, ReplicaError, wasRemoved } from '../errors.ts'
+import { foreignData, memberRemovedError, ReplicaError } from '../errors.ts'
 import type { MembershipView } from '../transport/peers.ts'
 
 export type ExpectedIdentity = {
@@ -31,7 +31,7 @@ export function checkRecoveredMembership(
   raftMembers: readonly MemberId[],
   { configured, directory }: ExpectedIdentity,
 ): void {
-  if (removed.includes(self)) throw wasRemoved()
+  if (removed.includes(self)) throw memberRemovedError()
   if (raftMembers.length > 0 && !raftMembers.includes(self)) throw foreignData(self, raftMembers)
   // A backup has an ID that is not in its member list. The application decides how to restore it.
   if (!members.some(({ id }) => id === self)) return

@@ -6,7 +6,7 @@ import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
 import { exclusionError } from '../errors.ts'
 import type { MembershipChange } from '../member-changes.ts'
-import { clockFindings } from '../problems.ts'
+import { clockProblems } from '../problems.ts'
 import type { Caller, ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
 import type { ConsensusToApply, LogPosition, Opened, RecoveryRequest } from '../threads/messages.ts'
 import { recordKind } from '../threads/records.ts'
@@ -451,7 +451,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       proposals.tick()
       timeExchange.ask()
       this.#shareTime()
-      health.problems.note(clockFindings(skews, this.clockOffsetMs(), clockReset?.hint))
+      health.problems.note(clockProblems(skews, this.clockOffsetMs(), clockReset?.hint))
     }
     this.#scheduleHousekeeping()
     if (!membership.isPublished) return

@@ -8,7 +8,7 @@
 import { crc32 } from 'node:zlib'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 import type { StateContent } from '../state-machine.ts'
 import type { Timers } from '../timers.ts'
 import type { StateHash } from '../transport/peers.ts'
@@ -83,7 +83,7 @@ export class StateHashes {
    *
    * @throws ReplicaError `replica/wrong-state` when a majority of the voters agrees on a different hash
    */
-  compare(self: MemberId, voters: readonly MemberId[]): Findings {
+  compare(self: MemberId, voters: readonly MemberId[]): ProblemsByTopic {
     const own = this.#own
     if (own === undefined) return {}
     const known = voters.flatMap((member) => {

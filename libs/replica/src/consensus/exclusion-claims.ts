@@ -4,7 +4,7 @@
  * must not be able to shut down a healthy majority.
  */
 import type { MemberId } from '@cluster/raft'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 
 export type ClusterSituation = {
   /** Empty for a member that is joining and has no configuration yet. */
@@ -27,6 +27,6 @@ export class ExclusionClaims {
 }
 
 /** The problem of a member without a leader whose removal is claimed by a learner, which may have been promoted since. */
-export const unverifiedRemoval = (from: MemberId): Findings => ({
+export const unverifiedRemoval = (from: MemberId): ProblemsByTopic => ({
   removed: `this member may have been removed: member ${from} says so, but is no voter in this member's log; look at the member list there, and stop this member if it is missing`,
 })

@@ -1,6 +1,6 @@
 /** Finds the problems that only the consensus thread can see, and reports them to the apply thread once a second. */
 import { type MemberId, membersOf } from '@cluster/raft'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 import type { MemberStatus } from '../transport/peers.ts'
 import type { ConsensusContext } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
@@ -8,7 +8,7 @@ import type { ElectionTiming } from './timing.ts'
 
 /** The state of the other components at the time of a report. */
 export type HealthInputs = {
-  readonly peerFindings: Findings | undefined
+  readonly peerFindings: ProblemsByTopic | undefined
   /** The tick at which the oldest write that is not durable yet was queued. */
   readonly oldestWriteTick: number | undefined
   /** The index of the snapshot that this member is fetching. */
@@ -108,7 +108,7 @@ export class ConsensusHealth {
     this.#silent = silent
   }
 
-  #findings(): Findings {
+  #findings(): ProblemsByTopic {
     const { raft, ticks } = this.#context
     const { peerFindings, oldestWriteTick = ticks(), fetchingIndex, snapshotRecipients } = this.#inspect()
     const { configuration, lastIndex } = raft.status

@@ -6,7 +6,7 @@ import { isClusterError } from '@cluster/prelude'
 import type { Log, Recovered } from '@cluster/wal'
 import { LogBatch } from './log-batch.ts'
 import { LogReplay } from './log-replay.ts'
-import type { ConsensusToLog, LogToConsensus, Release } from './messages.ts'
+import type { ConsensusToLog, LogToConsensus, ReleaseLogMessage } from './messages.ts'
 import type { Part } from './part.ts'
 import { controlWord, type PipelineMemory, writeFlush } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
@@ -74,7 +74,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     return !isOutOfSpace
   }
 
-  const release = ({ snapshot, keepAfterIndex }: Release): boolean =>
+  const release = ({ snapshot, keepAfterIndex }: ReleaseLogMessage): boolean =>
     findsRoom(() => log.release(snapshot, keepAfterIndex))
 
   const writeBatch = (): boolean => {
@@ -85,7 +85,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     const startMs = monotonicMs()
     log.sync()
     writeFlush(flushes, control, { seconds: (monotonicMs() - startMs) / 1000, entries: entries.length })
-    // Before the batch is reported, so that a health check that waits for it sees the current disk state.
+    // Free space is checked before the batch is reported as durable, so that `/health` sees the current disk state.
     checkRoom()
     reportDurable(batch.recordCount)
     batch.clear()

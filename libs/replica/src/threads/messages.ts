@@ -4,7 +4,7 @@
  */
 import type { Configuration, ConfigurationChange, HardState, MemberId, Role } from '@cluster/raft'
 import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 import type {
   ClockRequest,
   ClockResponse,
@@ -33,7 +33,7 @@ export type ApplyToConsensus =
   | { readonly type: 'snapshot-request'; readonly number: number }
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   | { readonly type: 'snapshot-stored'; readonly snapshot: StoredSnapshot }
-  | Release
+  | ReleaseLogMessage
   | Close
 
 /** The steps of a forced new cluster, sent before the first `membership`. Each is answered by entries and `recovered`. */
@@ -52,7 +52,7 @@ export type ConsensusToApply =
   /** All entries that were committed when `read-index` was sent have been delivered. */
   | { readonly type: 'read-ready' }
   | { readonly type: 'excluded'; readonly why: Exclusion }
-  | { readonly type: 'findings'; readonly findings: Findings }
+  | { readonly type: 'findings'; readonly findings: ProblemsByTopic }
   /** Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
   /** The members that cannot be reached, or have sent nothing for some seconds. Sent when the list changes. */
@@ -64,13 +64,15 @@ export type ConsensusToApply =
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   /** Local proposals up to this number are no longer tracked. Any that still commit arrive as ordinary entries. */
   | { readonly type: 'abandoned'; readonly number: number }
-  /** The same for one proposal, whose caller has gone. */
+  /**
+   * One local proposal was dropped because its caller has gone. If it still commits, it arrives as an ordinary entry.
+   */
   | { readonly type: 'withdrawn'; readonly number: number }
   /** The leader's snapshot replaces the state. */
   | { readonly type: 'install'; readonly snapshot: LogPosition }
 
 /** From the consensus thread to the log thread. */
-export type ConsensusToLog = { readonly type: 'hard-state'; readonly hardState: HardState } | Release | Close
+export type ConsensusToLog = { readonly type: 'hard-state'; readonly hardState: HardState } | ReleaseLogMessage | Close
 
 /** From the log thread to the consensus thread, which relays each message to the apply thread. */
 export type LogToConsensus =
@@ -83,7 +85,11 @@ export type LogToConsensus =
 type Close = { readonly type: 'close' }
 
 /** A snapshot is durable, so the log may drop the entries up to `keepAfterIndex`. */
-export type Release = { readonly type: 'release'; readonly snapshot: LogPosition; readonly keepAfterIndex: number }
+export type ReleaseLogMessage = {
+  readonly type: 'release'
+  readonly snapshot: LogPosition
+  readonly keepAfterIndex: number
+}
 
 export type LogPosition = { readonly index: number; readonly term: number }
 

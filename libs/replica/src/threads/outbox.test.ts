@@ -3,7 +3,7 @@ import { Outbox } from './outbox.ts'
 import { MessageReceiver } from './records.ts'
 import { createRingMemory, RingReader, RingWriter } from './ring.ts'
 
-it('keeps the order, and knows how much waits, when the other end is slow', () => {
+it('an outbox keeps its order and counts the queued bytes while the consumer is slow', () => {
   const memory = createRingMemory(4096, 'local')
   const wake = { signal: () => undefined }
   const outbox = new Outbox(new RingWriter(memory, wake))

@@ -20,7 +20,7 @@ export type OwnRun = {
 
 /** The estimated memory overhead of a queued record. */
 const outgoingBytes = 200
-/** The queue's array is compacted at the latest when this many of its slots have been sent. */
+/** Sent records are removed from the front of the queue's array once there are this many. */
 const goneMax = 4096
 
 export class Outbox<Message extends ControlMessage = never> {

@@ -9,7 +9,7 @@ import type { WithdrawnProposals } from './withdrawn-proposals.ts'
 export interface Pipeline {
   /** Identifies the proposals of this process; an unsigned 32-bit number. */
   readonly origin: number
-  /** For proposals written in place. */
+  /** The ring to the consensus thread, into which proposals are encoded without a copy. */
   readonly proposals: RingWriter
   /** Writes to the same ring: control messages, and proposals that are too large for one record. */
   readonly sender: MessageSender<ApplyToConsensus>
@@ -19,7 +19,7 @@ export interface Pipeline {
   readonly hasRoom: boolean
   /** Takes effect at once, unlike a message: proposals before this number are no longer sent to a leader. */
   readonly withdrawBefore: (number: number) => void
-  /** The same for single proposals. */
+  /** Flags that withdraw single proposals. Like `withdrawBefore`, they take effect at once. */
   readonly withdrawn: WithdrawnProposals
   /** Reports each flush since the last call. */
   readonly takeFlushes: (each: (flush: Flush) => void) => void

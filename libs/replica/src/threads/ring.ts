@@ -20,7 +20,7 @@ const controlBytes = 256
  * bytes.
  */
 const headBytes = 8
-/** The kind that fills the rest of the memory when the next record does not fit before its end. */
+/** A padding record, which fills the end of the ring when the next record does not fit there. */
 const skipKind = 0
 
 const padded = (sizeBytes: number): number => (sizeBytes + 7) & ~7

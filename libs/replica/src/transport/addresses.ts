@@ -2,7 +2,7 @@
  * Where to dial the other members. The member list can be changed only through a leader, so members that all have new
  * addresses find each other by their settings instead. The handshake names the receiver, so a wrong guess is refused.
  */
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 import type { MembershipView } from './peers.ts'
 
 /** The peer URLs in this member's settings. */
@@ -28,6 +28,6 @@ export const configuredPeerUrls = (list: MemberList, configured: ConfiguredUrls)
   hasMoved(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 
 /** The problem of a member that has moved and reaches no leader. */
-export const movedFindings = (list: MemberList, { own }: ConfiguredUrls): Findings => ({
+export const movedFindings = (list: MemberList, { own }: ConfiguredUrls): ProblemsByTopic => ({
   address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
 })

@@ -94,12 +94,12 @@ export class OutgoingStreams {
     }
   }
 
-  /** Spares new streams, or two members would make each other reconnect forever. */
+  /** Closes a peer's streams except recently opened ones, or two members would make each other reconnect forever. */
   resetStale(to: MemberId): void {
     this.reset(to, this.#options.silenceTimeoutMs / 2)
   }
 
-  /** The streams to a peer fail together, so the control stream speaks for all. */
+  /** Describes why a member is unreachable. Only its control stream is checked, because its streams fail together. */
   problemWith(id: MemberId): string | undefined {
     const { silenceTimeoutMs, urlsOf } = this.#options
     const stream = this.#streams.get(`${id} control`)
@@ -218,7 +218,8 @@ export class OutgoingStreams {
 
 function channelOf(message: PeerMessage): Channel {
   if (message.type === 'snapshot-part') return 'snapshot'
-  // Empty appends go here too: one that overtook entries would be rejected, and the leader would have to probe.
+  // Appends without entries use the entries stream too. One that overtook entries would be rejected, and the leader
+  // would have to probe.
   return message.type === 'proposals' || message.type === 'append-entries' ? 'entries' : 'control'
 }
 

@@ -1,7 +1,7 @@
 /** The messages between members, and the transport's interface to the consensus thread. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 
 export type PeerMessage =
   | Message
@@ -71,7 +71,7 @@ export type Exclusion =
 
 /** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
 export interface Peers {
-  /** Returns at once. */
+  /** Queues a message for another member, without blocking. */
   readonly send: (message: PeerMessage) => void
   /** The oldest message that came in and was not taken yet. */
   readonly take: () => PeerMessage | undefined
@@ -84,7 +84,7 @@ export interface Peers {
    */
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
   /** Describes each unreachable member under the topic `member ID`, and peers that were refused. */
-  readonly problems?: () => Findings
+  readonly problems?: () => ProblemsByTopic
 }
 
 /** The answer to `GET /status` on the peer port. */

@@ -8,7 +8,7 @@ import {
   serveFrames,
 } from '@cluster/http'
 import { type LogFields, silentLogger } from '@cluster/prelude'
-import type { Findings } from '../problems.ts'
+import type { ProblemsByTopic } from '../problems.ts'
 import { processTimers } from '../timers.ts'
 import { type ConfiguredUrls, configuredPeerUrls, hasMoved, movedFindings } from './addresses.ts'
 import { protocol } from './handshake.ts'
@@ -120,7 +120,7 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
   })
   const incoming = new IncomingStreams({ network, view, logs: () => peerLogs, outgoing, deliver, say })
 
-  const problems = (): Findings => {
+  const problems = (): ProblemsByTopic => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
     const found = Object.fromEntries(
       [['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined),

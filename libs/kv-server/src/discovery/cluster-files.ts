@@ -21,7 +21,7 @@ export const hasLog = (directory: string): boolean => existsSync(join(directory,
 export const hasProxyFolder = (directory: string): boolean => existsSync(join(directory, 'proxy'))
 
 /** Returns undefined if the file does not exist. @throws KvServerError `kv-server/data-directory` */
-export function readNote<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
+export function readClusterFile<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
   const path = join(directory, name)
   try {
     return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
@@ -32,7 +32,7 @@ export function readNote<Name extends keyof Notes>(directory: string, name: Name
 }
 
 /** Replaces the file atomically, even across a power failure. @throws KvServerError `kv-server/data-directory` */
-export function writeNote<Name extends keyof Notes>(directory: string, name: Name, note: Notes[Name]): void {
+export function writeClusterFile<Name extends keyof Notes>(directory: string, name: Name, note: Notes[Name]): void {
   const path = join(directory, name)
   try {
     for (const folder of [directory, dirname(path)]) if (!existsSync(folder)) mkdirSync(folder, 0o700)

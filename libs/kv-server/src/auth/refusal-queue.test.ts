@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { createStandingClock } from '../../test/test-clocks.ts'
-import { createRefusalLine } from './refusal-line.ts'
+import { createRefusalQueue } from './refusal-queue.ts'
 
 it('refusals leave when they are due, in their order, and a thousand a second at most', () => {
   const clock = createStandingClock()
-  const answerLater = createRefusalLine(clock)
+  const answerLater = createRefusalQueue(clock)
   const left: number[] = []
   for (let count = 0; count < 5000; count += 1) answerLater(300, () => left.push(count))
   clock.pass(299)
@@ -16,9 +16,9 @@ it('refusals leave when they are due, in their order, and a thousand a second at
   expect(left).toEqual(left.toSorted((one, other) => one - other))
 })
 
-it('one alone does not wait for others', () => {
+it('a single refusal is sent as soon as it is due', () => {
   const clock = createStandingClock()
-  const answerLater = createRefusalLine(clock)
+  const answerLater = createRefusalQueue(clock)
   const leftAt: number[] = []
   for (const dueMs of [300, 350]) answerLater(dueMs, () => leftAt.push(clock.monotonicMs()))
   for (let ms = 0; ms < 400; ms += 1) clock.pass(1)

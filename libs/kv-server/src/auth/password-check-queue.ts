@@ -4,13 +4,13 @@
  */
 import type { ByteString } from '@cluster/prelude'
 
-export interface PasswordLine<Task> {
+export interface PasswordCheckQueue<Task> {
   readonly enter: (address: string, user: ByteString, task: Task) => void
   /** Removes and returns the next task, if there is one. */
   readonly next: () => Task | undefined
 }
 
-export function createPasswordLine<Task>(): PasswordLine<Task> {
+export function createPasswordCheckQueue<Task>(): PasswordCheckQueue<Task> {
   // Maps keep insertion order: the first key is served next, and moves to the end if it has more tasks.
   const addresses = new Map<string, Map<ByteString, Task[]>>()
   return {

@@ -11,10 +11,10 @@ const pauseMs = 16
 /** The list is compacted when this many of its entries have been sent. */
 const forgottenFrom = 1024
 
-export type RefusalLineOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
+export type RefusalQueueOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
 
 /** Returns the function that queues a refusal. Refusals are sent in the order in which they were queued. */
-export function createRefusalLine({ timers, monotonicMs }: RefusalLineOptions) {
+export function createRefusalQueue({ timers, monotonicMs }: RefusalQueueOptions) {
   let line: { readonly dueMs: number; readonly answer: () => void }[] = []
   let next = 0
   let isScheduled = false
