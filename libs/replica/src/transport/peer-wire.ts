@@ -22,8 +22,10 @@ const lengthBytes = 4
 export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   switch (message.type) {
     case 'append-entries': {
-      const { entries, ...head } = message
-      return [...headOf(head), encodeEntries(entries)]
+      // No rest pattern, which takes V8's slow path: this runs for each write and follower.
+      const { type, from, to, term, previousIndex, previousTerm, commit, entries } = message
+      const head = { type, from, to, term, previousIndex, previousTerm, commit }
+      return [...headOf(head satisfies Omit<typeof message, 'entries'>), encodeEntries(entries)]
     }
     case 'proposals': {
       const { data, ...head } = message
@@ -50,10 +52,13 @@ export function decodePeerMessage(frame: Uint8Array): PeerMessage {
   const headEnd = lengthBytes + view.getUint32(0, true)
   const head = JSON.parse(utf8.decode(frame.subarray(lengthBytes, headEnd)))
   switch (head.type) {
+    // The frequent messages are completed in place: for a spread with an added field, V8 builds a new hidden class each time.
     case 'append-entries':
-      return { ...head, entries: decodeEntries(frame, view, headEnd, head.previousIndex) }
+      head.entries = decodeEntries(frame, view, headEnd, head.previousIndex)
+      return head
     case 'proposals':
-      return { ...head, data: decodeProposals(frame, view, headEnd) }
+      head.data = decodeProposals(frame, view, headEnd)
+      return head
     case 'snapshot-part':
     case 'forward-proposal':
       return { ...head, data: frame.subarray(headEnd) }
