@@ -4,13 +4,13 @@ import {
   encodeHardState,
   encodeSegmentInfo,
   encodeSnapshotPosition,
-  encodeSynced,
+  encodeSyncedMark,
   entryPrefixBytes,
   hardStatePrefixBytes,
-  putNumber,
   type SegmentInfo,
   type SnapshotPosition,
-  viewOf,
+  toDataView,
+  writeUint64,
 } from './payload.ts'
 import { headerBytes, markBatchEnd, recordBytes, recordType, writeHeader } from './record.ts'
 
@@ -26,7 +26,7 @@ export const markRecordBytes = recordBytes(8)
 
 export class BatchBuffer {
   #bytes = new Uint8Array(256 * 1024)
-  #view = viewOf(this.#bytes)
+  #view = toDataView(this.#bytes)
   #seed = 0
   #sequence = 0
   #place = 0
@@ -51,8 +51,8 @@ export class BatchBuffer {
   addEntry(entry: LogEntry): void {
     const payloadBytes = entryPrefixBytes + entry.data.length
     const from = this.#reserve(payloadBytes)
-    putNumber(this.#view, from, entry.index)
-    putNumber(this.#view, from + 8, entry.term)
+    writeUint64(this.#view, from, entry.index)
+    writeUint64(this.#view, from + 8, entry.term)
     this.#bytes.set(entry.data, from + entryPrefixBytes)
     this.#seal(recordType.entry, entry.kind, payloadBytes, this.#seed)
   }
@@ -72,12 +72,12 @@ export class BatchBuffer {
 
   /** Adds a mark that all earlier records are durable. */
   addSynced(): void {
-    this.#add(recordType.synced, encodeSynced(this.#sequence), this.#seed)
+    this.#add(recordType.synced, encodeSyncedMark(this.#sequence), this.#seed)
   }
 
   /** Adds a mark that the log was closed cleanly. */
   addEnd(): void {
-    this.#add(recordType.end, encodeSynced(this.#sequence), this.#seed)
+    this.#add(recordType.end, encodeSyncedMark(this.#sequence), this.#seed)
   }
 
   /** The size of the batch so far. */
@@ -132,6 +132,6 @@ export class BatchBuffer {
     const larger = new Uint8Array(Math.max(lengthBytes, 2 * this.#bytes.length))
     larger.set(this.#bytes.subarray(0, this.#length))
     this.#bytes = larger
-    this.#view = viewOf(larger)
+    this.#view = toDataView(larger)
   }
 }

@@ -11,7 +11,7 @@ import {
   encodeHardState,
   encodeSegmentInfo,
   encodeSnapshotPosition,
-  viewOf,
+  toDataView,
 } from './payload.ts'
 import {
   findHeader,
@@ -57,7 +57,7 @@ it('§8.2 reads back every record, with no other seed, and none with a flipped b
       fc.nat(),
       (payload, { type, kind, seed, sequence, place }, endsBatch, flipped) => {
         const bytes = new Uint8Array(recordBytes(payload.length)).fill(255)
-        const view = viewOf(bytes)
+        const view = toDataView(bytes)
         bytes.set(payload, headerBytes)
         writeHeader(bytes, view, 0, type, kind, payload.length, seed, sequence, place)
         if (endsBatch) markBatchEnd(bytes, view, 0, seed)
@@ -69,7 +69,7 @@ it('§8.2 reads back every record, with no other seed, and none with a flipped b
         expect(
           findHeader(
             Buffer.concat([new Uint8Array(16), bytes]),
-            viewOf(Buffer.concat([new Uint8Array(16), bytes])),
+            toDataView(Buffer.concat([new Uint8Array(16), bytes])),
             0,
             seed,
           )?.at,

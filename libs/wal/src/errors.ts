@@ -37,7 +37,7 @@ export function errnoOf(error: unknown): string | undefined {
 export const isNoSpace = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '')
 
 /** Runs every cleanup step after a failure. Their errors are ignored, so that they cannot mask the original one. */
-export function cleanUp(...steps: readonly (() => void)[]): void {
+export function cleanUpIgnoringErrors(...steps: readonly (() => void)[]): void {
   for (const step of steps) {
     try {
       step()

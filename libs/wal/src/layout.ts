@@ -4,15 +4,15 @@ import type { SnapshotPosition } from './payload.ts'
 
 export const logDirectory = (directory: string): string => join(directory, 'log')
 /** The first segment is built here, and the directory is then renamed to `log` atomically. */
-export const newLogDirectory = (directory: string): string => join(directory, 'log.tmp')
+export const temporaryLogDirectory = (directory: string): string => join(directory, 'log.tmp')
 export const snapshotDirectory = (directory: string): string => join(directory, 'snapshots')
 
 /** The names that this library creates in a data directory. */
-export const ownNames: readonly string[] = ['log', 'log.tmp', 'snapshots', 'lock']
+export const dataDirectoryEntries: readonly string[] = ['log', 'log.tmp', 'snapshots', 'lock']
 
 /** The file names of the preallocated spare segment: when it is ready, and while it is being zero-filled. */
 export const spareName = 'spare'
-export const newSpareName = 'spare.tmp'
+export const temporarySpareName = 'spare.tmp'
 
 const hex = (value: number): string => value.toString(16).padStart(16, '0')
 
@@ -33,7 +33,7 @@ export function parseSnapshotName(name: string): SnapshotPosition | undefined {
 }
 
 /** Whether a file in the `log` directory is named like one that this library creates. */
-export const isOwnLogName = (name: string): boolean =>
-  parseSegmentName(name) !== undefined || name === spareName || name === newSpareName || name.endsWith('.broken')
+export const isLogFileName = (name: string): boolean =>
+  parseSegmentName(name) !== undefined || name === spareName || name === temporarySpareName || name.endsWith('.broken')
 
 const parseHex = (digits: string | undefined): number => Number.parseInt(digits ?? '', 16)

@@ -13,14 +13,14 @@ import {
   snapshotRecordBytes,
 } from './batch-buffer.ts'
 import type { Disk, DiskFile, DiskLock } from './disk.ts'
-import { cleanUp, isNoSpace, WalError } from './errors.ts'
+import { cleanUpIgnoringErrors, isNoSpace, WalError } from './errors.ts'
 import { logDirectory, parseSnapshotName, segmentName, snapshotDirectory, snapshotName } from './layout.ts'
 import type { HardState, Log, LogEntry } from './log-port.ts'
 import type { TermRuns } from './log-state.ts'
-import { encodeSegmentInfo, hexOf, type SegmentInfo, type SnapshotPosition } from './payload.ts'
+import { encodeSegmentInfo, type SegmentInfo, type SnapshotPosition, toHex } from './payload.ts'
 import { alignToSector, headerBytes, recordBytes, sectorBytes } from './record.ts'
 import { SpareSegment } from './spare.ts'
-import { seedOf } from './walk.ts'
+import { checksumSeedOf } from './walk.ts'
 
 /** The space reserved at the end of a segment: one sector for a "synced" record and one for an "end" record. */
 export const segmentMarginBytes = 2 * sectorBytes
@@ -38,7 +38,7 @@ export type LogDependencies = {
 }
 
 /** The recovered state from which the writer continues. */
-export type LogPosition = {
+export type LogWriterState = {
   readonly info: SegmentInfo
   readonly file: DiskFile
   readonly offset: number
@@ -55,7 +55,7 @@ export type LogPosition = {
 export type SegmentFile = { readonly path: string; readonly maxIndex: number }
 
 /** A random segment id: 16 hex digits. */
-export const newSegmentId = (randomBytes: (count: number) => Uint8Array): string => hexOf(randomBytes(8))
+export const newSegmentId = (randomBytes: (count: number) => Uint8Array): string => toHex(randomBytes(8))
 
 /** Encodes the records that start every segment: the segment header, the hard state and the latest snapshot. */
 export function addSegmentStart(
@@ -65,7 +65,7 @@ export function addSegmentStart(
   hardState: HardState,
   snapshot: SnapshotPosition | undefined,
 ): Uint8Array {
-  buffer.begin(seedOf(info.id), sequence, 0)
+  buffer.begin(checksumSeedOf(info.id), sequence, 0)
   buffer.addSegment(info)
   buffer.addHardState(hardState)
   if (snapshot !== undefined) buffer.addSnapshot(snapshot)
@@ -115,7 +115,7 @@ export class DurableLog implements Log {
   #isClosed = false
   #hasAppended = false
 
-  constructor(deps: LogDependencies, position: LogPosition) {
+  constructor(deps: LogDependencies, position: LogWriterState) {
     this.#deps = deps
     this.#folder = logDirectory(deps.directory)
     this.#spare = new SpareSegment(deps.disk, this.#folder, deps.segmentSizeBytes)
@@ -125,7 +125,7 @@ export class DurableLog implements Log {
     this.#file = position.file
     this.#info = position.info
     this.#infoBytes = recordBytes(encodeSegmentInfo(position.info).length)
-    this.#seed = seedOf(position.info.id)
+    this.#seed = checksumSeedOf(position.info.id)
     this.#offset = position.offset
     this.#sequence = position.nextSequence
     this.#hardState = position.hardState
@@ -245,7 +245,7 @@ export class DurableLog implements Log {
       if (this.#isDirty) this.#flush()
       this.#spare.close()
     } finally {
-      cleanUp(() => this.#file.close())
+      cleanUpIgnoringErrors(() => this.#file.close())
       this.#deps.lock.release()
     }
   }
@@ -425,7 +425,7 @@ export class DurableLog implements Log {
     } catch (cause) {
       throw this.#fail(`beginning a new segment in ${this.#folder} failed`, cause)
     }
-    this.#seed = seedOf(this.#info.id)
+    this.#seed = checksumSeedOf(this.#info.id)
     this.#offset = this.#buffer.lengthBytes
     this.#sequence = this.#buffer.nextSequence
     this.#place = 0

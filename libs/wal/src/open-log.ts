@@ -7,15 +7,22 @@ import { dirname, join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { BatchBuffer } from './batch-buffer.ts'
 import type { Disk, DiskFile } from './disk.ts'
-import { cleanUp, errnoOf, isNoSpace, WalError } from './errors.ts'
-import { isOwnLogName, logDirectory, newLogDirectory, ownNames, segmentName, snapshotDirectory } from './layout.ts'
+import { cleanUpIgnoringErrors, errnoOf, isNoSpace, WalError } from './errors.ts'
+import {
+  dataDirectoryEntries,
+  isLogFileName,
+  logDirectory,
+  segmentName,
+  snapshotDirectory,
+  temporaryLogDirectory,
+} from './layout.ts'
 import { addSegmentStart, DurableLog, type LogDependencies, newSegmentId, writeAll } from './log.ts'
 import type { Log, LogEntry, LogIdentity, Recovered } from './log-port.ts'
 import { LogState } from './log-state.ts'
 import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogScan, readEntries, readLog, type SegmentScan } from './read-log.ts'
-import { findNewestSnapshot, type SnapshotFinding } from './read-snapshots.ts'
+import { type CheckedSnapshotFile, findNewestSnapshot } from './read-snapshots.ts'
 import { alignToSector, headerBytes, recordType, sectorBytes } from './record.ts'
 import { fillZeros } from './spare.ts'
 
@@ -68,7 +75,7 @@ export function openLog({
       if (disk.stat(logDirectory(directory)) === undefined) return createLog(deps, identity)
       return recoverLog(deps)
     } catch (error) {
-      cleanUp(() => lock.release())
+      cleanUpIgnoringErrors(() => lock.release())
       throw error
     }
   })
@@ -97,7 +104,7 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   const { disk, directory } = deps
   refuseForeign(disk, directory)
   flushParent(disk, directory)
-  const building = newLogDirectory(directory)
+  const building = temporaryLogDirectory(directory)
   if (disk.stat(building) === undefined) disk.mkdir(building)
   else for (const name of disk.list(building)) disk.unlink(join(building, name))
   const info: SegmentInfo = {
@@ -156,7 +163,7 @@ function flushParent(disk: Disk, directory: string): void {
 function refuseForeign(disk: Disk, directory: string): void {
   const foreign = disk
     .list(directory)
-    .filter((name) => !ownNames.includes(name) && !name.startsWith('.') && name !== 'lost+found')
+    .filter((name) => !dataDirectoryEntries.includes(name) && !name.startsWith('.') && name !== 'lost+found')
   if (foreign.length > 0) throw notALog(directory, `it holds ${foreign.slice(0, 3).join(', ')}`)
   const snapshots = disk.stat(snapshotDirectory(directory)) === undefined ? [] : disk.list(snapshotDirectory(directory))
   if (snapshots.length === 0) return
@@ -214,7 +221,7 @@ function recoverLog(deps: LogDependencies): Opened {
     const hardState = advanceToSnapshot(state.hardState, snapshot)
     return { log, recovered: { identity, isFresh: false, hardState, snapshot, entries, warnings } }
   } catch (error) {
-    cleanUp(() => file.close())
+    cleanUpIgnoringErrors(() => file.close())
     throw error
   }
 }
@@ -234,7 +241,7 @@ function advanceToSnapshot(
 /** Chooses the newest valid snapshot, provided that there is no gap between it and the log. */
 function chooseSnapshot(
   directory: string,
-  findings: readonly SnapshotFinding[],
+  findings: readonly CheckedSnapshotFile[],
   { state }: LogScan,
 ): SnapshotPosition | undefined {
   const newer = findings.find(({ verdict }) => verdict.kind === 'newer-version')
@@ -256,7 +263,7 @@ function chooseSnapshot(
   })
 }
 
-function setAsideSnapshots(disk: Disk, directory: string, findings: readonly SnapshotFinding[]): readonly string[] {
+function setAsideSnapshots(disk: Disk, directory: string, findings: readonly CheckedSnapshotFile[]): readonly string[] {
   const folder = snapshotDirectory(directory)
   if (disk.stat(folder) === undefined) {
     disk.mkdir(folder)
@@ -339,7 +346,7 @@ function* readOnce(
 
 function refuseUnknown(disk: Disk, folder: string): void {
   if (disk.stat(folder)?.kind !== 'directory') throw notALog(folder, 'it is no directory')
-  const unknown = disk.list(folder).filter((name) => !isOwnLogName(name))
+  const unknown = disk.list(folder).filter((name) => !isLogFileName(name))
   if (unknown.length > 0) throw notALog(folder, `it holds ${unknown.slice(0, 3).join(', ')}`)
 }
 

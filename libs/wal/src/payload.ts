@@ -35,13 +35,13 @@ export function encodeSegmentInfo(info: SegmentInfo): Uint8Array {
     encoder.encode(text),
   )
   const bytes = new Uint8Array(56 + texts.reduce((sum, text) => sum + 4 + text.length, 0))
-  const view = viewOf(bytes)
+  const view = toDataView(bytes)
   bytes.set(Buffer.from(info.id, 'hex'), 0)
   bytes.set(Buffer.from(info.previousId, 'hex'), 8)
-  putNumber(view, 16, info.number)
-  putNumber(view, 24, info.firstIndex)
-  putNumber(view, 32, info.previousTerm)
-  putNumber(view, 40, info.sizeBytes)
+  writeUint64(view, 16, info.number)
+  writeUint64(view, 24, info.firstIndex)
+  writeUint64(view, 32, info.previousTerm)
+  writeUint64(view, 40, info.sizeBytes)
   view.setUint32(48, info.isRecycled ? 1 : 0, true)
   let at = 56
   for (const text of texts) {
@@ -55,8 +55,8 @@ export function encodeSegmentInfo(info: SegmentInfo): Uint8Array {
 /** Returns undefined for a malformed payload. */
 export function decodeSegmentInfo(bytes: Uint8Array): SegmentInfo | undefined {
   if (bytes.length < 56) return undefined
-  const view = viewOf(bytes)
-  const [number, firstIndex, previousTerm, sizeBytes] = [16, 24, 32, 40].map((at) => numberAt(view, at))
+  const view = toDataView(bytes)
+  const [number, firstIndex, previousTerm, sizeBytes] = [16, 24, 32, 40].map((at) => readUint64(view, at))
   const texts: string[] = []
   let at = 56
   while (at + 4 <= bytes.length && texts.length < 3) {
@@ -72,8 +72,8 @@ export function decodeSegmentInfo(bytes: Uint8Array): SegmentInfo | undefined {
     return undefined
   }
   return {
-    id: hexOf(bytes.subarray(0, 8)),
-    previousId: hexOf(bytes.subarray(8, 16)),
+    id: toHex(bytes.subarray(0, 8)),
+    previousId: toHex(bytes.subarray(8, 16)),
     number,
     firstIndex,
     previousTerm,
@@ -86,9 +86,9 @@ export function decodeSegmentInfo(bytes: Uint8Array): SegmentInfo | undefined {
 export function encodeHardState(state: HardState): Uint8Array {
   const vote = encoder.encode(state.votedFor ?? '')
   const bytes = new Uint8Array(hardStatePrefixBytes + vote.length)
-  const view = viewOf(bytes)
-  putNumber(view, 0, state.term)
-  putNumber(view, 8, state.commit)
+  const view = toDataView(bytes)
+  writeUint64(view, 0, state.term)
+  writeUint64(view, 8, state.commit)
   bytes[16] = state.votedFor === undefined ? 0 : 1
   bytes.set(vote, hardStatePrefixBytes)
   return bytes
@@ -97,8 +97,12 @@ export function encodeHardState(state: HardState): Uint8Array {
 /** Returns undefined for a malformed payload. */
 export function decodeHardState(bytes: Uint8Array): HardState | undefined {
   if (bytes.length < hardStatePrefixBytes) return undefined
-  const view = viewOf(bytes)
-  const [term, commit, votedFor] = [numberAt(view, 0), numberAt(view, 8), textOf(bytes.subarray(hardStatePrefixBytes))]
+  const view = toDataView(bytes)
+  const [term, commit, votedFor] = [
+    readUint64(view, 0),
+    readUint64(view, 8),
+    textOf(bytes.subarray(hardStatePrefixBytes)),
+  ]
   const hasVote = bytes[16] === 1
   if (term === undefined || commit === undefined || votedFor === undefined) return undefined
   if ((!hasVote && bytes.length > hardStatePrefixBytes) || (bytes[16] ?? 2) > 1) return undefined
@@ -107,42 +111,43 @@ export function decodeHardState(bytes: Uint8Array): HardState | undefined {
 
 export function encodeSnapshotPosition({ index, term }: SnapshotPosition): Uint8Array {
   const bytes = new Uint8Array(16)
-  const view = viewOf(bytes)
-  putNumber(view, 0, index)
-  putNumber(view, 8, term)
+  const view = toDataView(bytes)
+  writeUint64(view, 0, index)
+  writeUint64(view, 8, term)
   return bytes
 }
 
 /** Returns undefined for a malformed payload. */
 export function decodeSnapshotPosition(bytes: Uint8Array): SnapshotPosition | undefined {
   if (bytes.length !== 16) return undefined
-  const view = viewOf(bytes)
-  const [index, term] = [numberAt(view, 0), numberAt(view, 8)]
+  const view = toDataView(bytes)
+  const [index, term] = [readUint64(view, 0), readUint64(view, 8)]
   return index === undefined || term === undefined ? undefined : { index, term }
 }
 
 /** Encodes a "synced" record, which states that all records before `sequence` are durable. */
-export function encodeSynced(sequence: number): Uint8Array {
+export function encodeSyncedMark(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8)
-  putNumber(viewOf(bytes), 0, sequence)
+  writeUint64(toDataView(bytes), 0, sequence)
   return bytes
 }
 
 /** Writes an unsigned 64-bit little-endian number. */
-export function putNumber(view: DataView, at: number, value: number): void {
+export function writeUint64(view: DataView, at: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'numbers of the log are from 0 to 2^53 - 1')
   view.setUint32(at, value >>> 0, true)
   view.setUint32(at + 4, Math.floor(value / 0x1_0000_0000), true)
 }
 
 /** Reads an unsigned 64-bit little-endian number; undefined above 2^53 - 1. */
-export function numberAt(view: DataView, at: number): number | undefined {
+export function readUint64(view: DataView, at: number): number | undefined {
   const value = view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true)
   return Number.isSafeInteger(value) ? value : undefined
 }
 
-export const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-export const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+export const toDataView = (bytes: Uint8Array): DataView =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+export const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 function textOf(bytes: Uint8Array): string | undefined {
   try {

@@ -7,7 +7,7 @@ import type { Disk } from './disk.ts'
 import { parseSegmentName } from './layout.ts'
 import type { LogEntry, LogIdentity } from './log-port.ts'
 import { LogState } from './log-state.ts'
-import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefixBytes, numberAt } from './payload.ts'
+import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefixBytes, readUint64 } from './payload.ts'
 import { headerBytes, type RecordHeader, recordType } from './record.ts'
 import { type SegmentProblem, type SegmentWalk, walkSegment } from './walk.ts'
 
@@ -84,7 +84,7 @@ export function* readEntries(
     const at = position % positionUnit
     const from = at + headerBytes
     const data = new Uint8Array(bytes.subarray(from + entryPrefixBytes, from + view.getUint32(at + 8, true)))
-    yield { index: numberAt(view, from) ?? 0, term: numberAt(view, from + 8) ?? 0, kind: bytes[at + 6] ?? 0, data }
+    yield { index: readUint64(view, from) ?? 0, term: readUint64(view, from + 8) ?? 0, kind: bytes[at + 6] ?? 0, data }
   }
 }
 
@@ -126,8 +126,8 @@ function takeRecord(
     }
     case recordType.entry: {
       const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
-      const index = payload.length < entryPrefixBytes ? undefined : numberAt(view, 0)
-      const term = payload.length < entryPrefixBytes ? undefined : numberAt(view, 8)
+      const index = payload.length < entryPrefixBytes ? undefined : readUint64(view, 0)
+      const term = payload.length < entryPrefixBytes ? undefined : readUint64(view, 8)
       if (index === undefined || term === undefined) return 'an entry without an index or term that can be read'
       return state.putEntry(index, term, ordinal * positionUnit + at)
     }

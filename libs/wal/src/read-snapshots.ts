@@ -3,23 +3,23 @@ import { join } from 'node:path'
 import type { Disk } from './disk.ts'
 import { parseSnapshotName } from './layout.ts'
 import type { SnapshotPosition } from './payload.ts'
-import { type SnapshotVerdict, verifySnapshotFile } from './snapshot-file.ts'
+import { type SnapshotVerification, verifySnapshotFile } from './snapshot-file.ts'
 
-export type SnapshotFinding = {
+export type CheckedSnapshotFile = {
   readonly path: string
   /** The index and term in the file's name. */
   readonly at: SnapshotPosition
   readonly sizeBytes: number
-  readonly verdict: SnapshotVerdict
+  readonly verdict: SnapshotVerification
 }
 
 /** Verifies all snapshots, newest first. A missing directory counts as empty. */
-export const listSnapshotFiles = (disk: Disk, folder: string): readonly SnapshotFinding[] =>
+export const listSnapshotFiles = (disk: Disk, folder: string): readonly CheckedSnapshotFile[] =>
   namedFiles(disk, folder).map((file) => ({ ...file, verdict: verifyNamed(disk, file.path, file.at) }))
 
 /** Verifies snapshots from the newest down to the first valid one. Older ones are skipped, to keep startup fast. */
-export function findNewestSnapshot(disk: Disk, folder: string): readonly SnapshotFinding[] {
-  const findings: SnapshotFinding[] = []
+export function findNewestSnapshot(disk: Disk, folder: string): readonly CheckedSnapshotFile[] {
+  const findings: CheckedSnapshotFile[] = []
   for (const file of namedFiles(disk, folder)) {
     const verdict = verifyNamed(disk, file.path, file.at)
     findings.push({ ...file, verdict })
@@ -28,7 +28,7 @@ export function findNewestSnapshot(disk: Disk, folder: string): readonly Snapsho
   return findings
 }
 
-function namedFiles(disk: Disk, folder: string): readonly Omit<SnapshotFinding, 'verdict'>[] {
+function namedFiles(disk: Disk, folder: string): readonly Omit<CheckedSnapshotFile, 'verdict'>[] {
   if (disk.stat(folder) === undefined) return []
   const files = disk.list(folder).flatMap((name) => {
     const at = parseSnapshotName(name)
@@ -38,7 +38,7 @@ function namedFiles(disk: Disk, folder: string): readonly Omit<SnapshotFinding, 
   return files.sort((one, other) => other.at.index - one.at.index || other.at.term - one.at.term)
 }
 
-function verifyNamed(disk: Disk, path: string, at: SnapshotPosition): SnapshotVerdict {
+function verifyNamed(disk: Disk, path: string, at: SnapshotPosition): SnapshotVerification {
   const file = disk.open(path, 'read')
   try {
     const verdict = verifySnapshotFile(file)

@@ -78,7 +78,7 @@ export function markBatchEnd(bytes: Uint8Array, view: DataView, at: number, seed
 
 /** Decodes the header at `at`, of any version; undefined if its checksum fails. Does not verify the payload. */
 export function readHeader(bytes: Uint8Array, view: DataView, at: number, seed: number): RecordHeader | undefined {
-  if (at + headerBytes > bytes.length || versionAt(bytes, at) === undefined) return undefined
+  if (at + headerBytes > bytes.length || readFormatVersion(bytes, at) === undefined) return undefined
   if (crc32(bytes, at, at + 28, seed) !== view.getUint32(at + 28, true)) return undefined
   const sequence = view.getUint32(at + 20, true) * 0x1_0000_0000 + view.getUint32(at + 16, true)
   return {
@@ -100,7 +100,7 @@ export function isPayloadValid(bytes: Uint8Array, at: number, header: RecordHead
 }
 
 /** The format version of the record at `at`; undefined if the magic bytes are missing. */
-export function versionAt(bytes: Uint8Array, at: number): number | undefined {
+export function readFormatVersion(bytes: Uint8Array, at: number): number | undefined {
   if (bytes[at] !== recordMagic[0] || bytes[at + 1] !== recordMagic[1] || bytes[at + 2] !== recordMagic[2]) {
     return undefined
   }

@@ -4,7 +4,7 @@
  */
 import { crc32 } from './crc32.ts'
 import type { DiskFile } from './disk.ts'
-import { numberAt, putNumber, type SnapshotPosition, viewOf } from './payload.ts'
+import { readUint64, type SnapshotPosition, toDataView, writeUint64 } from './payload.ts'
 
 export const snapshotHeaderBytes = 32
 export const partHeaderBytes = 16
@@ -33,11 +33,11 @@ export function encodeSnapshotHeader(at: SnapshotPosition): {
   readonly sum: SnapshotTotals
 } {
   const bytes = new Uint8Array(snapshotHeaderBytes)
-  const view = viewOf(bytes)
+  const view = toDataView(bytes)
   bytes.set(magic, 0)
   bytes[7] = snapshotVersion
-  putNumber(view, 8, at.index)
-  putNumber(view, 16, at.term)
+  writeUint64(view, 8, at.index)
+  writeUint64(view, 16, at.term)
   const seed = crc32(bytes, 0, 28, 0)
   view.setUint32(28, seed, true)
   return { bytes, sum: { seed, parts: 0, contentBytes: 0, checksum: seed } }
@@ -49,7 +49,7 @@ export function encodePartHeader(
   sum: SnapshotTotals,
 ): { readonly bytes: Uint8Array; readonly sum: SnapshotTotals } {
   const bytes = new Uint8Array(partHeaderBytes)
-  const view = viewOf(bytes)
+  const view = toDataView(bytes)
   bytes.set(partTag, 0)
   view.setUint32(4, part.length, true)
   view.setUint32(8, crc32(part, 0, part.length, sum.seed), true)
@@ -59,10 +59,10 @@ export function encodePartHeader(
 
 export function encodeFooter(sum: SnapshotTotals): Uint8Array {
   const bytes = new Uint8Array(footerBytes)
-  const view = viewOf(bytes)
+  const view = toDataView(bytes)
   bytes.set(footerTag, 0)
-  putNumber(view, 8, sum.parts)
-  putNumber(view, 16, sum.contentBytes)
+  writeUint64(view, 8, sum.parts)
+  writeUint64(view, 16, sum.contentBytes)
   view.setUint32(24, sum.checksum, true)
   view.setUint32(28, crc32(bytes, 0, 28, sum.seed), true)
   return bytes
@@ -82,23 +82,23 @@ const partSeal = (header: Uint8Array, sum: SnapshotTotals): number => crc32(head
 export type ReadRequest = { readonly position: number; readonly lengthBytes: number }
 
 /** The result of verifying a snapshot file. */
-export type SnapshotVerdict =
+export type SnapshotVerification =
   | { readonly kind: 'whole'; readonly at: SnapshotPosition; readonly contentBytes: number; readonly parts: number }
   | { readonly kind: 'damaged'; readonly offset: number; readonly what: string }
   | { readonly kind: 'newer-version'; readonly version: number }
 
 /** A step of the reader: a request for bytes, or a verified part. */
-export type SnapshotStep =
+export type SnapshotReaderStep =
   | ({ readonly kind: 'read' } & ReadRequest)
   | { readonly kind: 'part'; readonly part: Uint8Array }
 
 /** Reads and verifies a snapshot file. Resume a `read` step with the bytes, and a `part` step with any value. */
-export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Uint8Array> {
+export function* readSnapshotFile(): Generator<SnapshotReaderStep, SnapshotVerification, Uint8Array> {
   const header = yield { kind: 'read', position: 0, lengthBytes: snapshotHeaderBytes }
-  const damaged = (offset: number, what: string): SnapshotVerdict => ({ kind: 'damaged', offset, what })
+  const damaged = (offset: number, what: string): SnapshotVerification => ({ kind: 'damaged', offset, what })
   if (header.length < snapshotHeaderBytes) return damaged(0, `only ${header.length} bytes`)
   if (magic.some((byte, at) => header[at] !== byte)) return damaged(0, 'no header of a snapshot')
-  const view = viewOf(header)
+  const view = toDataView(header)
   const seed = view.getUint32(28, true)
   const holds = crc32(header, 0, 28, 0) === seed
   const version = header[7] ?? 0
@@ -110,7 +110,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
       ? damaged(7, 'the version in the header is damaged')
       : { kind: 'newer-version', version }
   }
-  const [index, term] = [numberAt(view, 8), numberAt(view, 16)]
+  const [index, term] = [readUint64(view, 8), readUint64(view, 16)]
   if (index === undefined || term === undefined) return damaged(8, 'index or term beyond 2^53')
   let sum: SnapshotTotals = { seed, parts: 0, contentBytes: 0, checksum: seed }
   for (let position = snapshotHeaderBytes; ; ) {
@@ -126,7 +126,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
       return { kind: 'whole', at: { index, term }, contentBytes: sum.contentBytes, parts: sum.parts }
     }
     if (next.length < partHeaderBytes) return damaged(position, 'the file ends before its footer')
-    const partView = viewOf(next)
+    const partView = toDataView(next)
     const lengthBytes = partView.getUint32(4, true)
     const sealed =
       partTag.every((byte, at) => next[at] === byte) && partSeal(next, sum) === partView.getUint32(12, true)
@@ -146,7 +146,7 @@ export function* readSnapshotFile(): Generator<SnapshotStep, SnapshotVerdict, Ui
 const nothing = new Uint8Array(0)
 
 /** Reads the whole file and verifies it. */
-export function verifySnapshotFile(file: DiskFile): SnapshotVerdict {
+export function verifySnapshotFile(file: DiskFile): SnapshotVerification {
   const reading = readSnapshotFile()
   let answer: Uint8Array = nothing
   for (;;) {

@@ -17,7 +17,7 @@ import {
   partBytesMax,
   type ReadRequest,
   readSnapshotFile,
-  type SnapshotVerdict,
+  type SnapshotVerification,
 } from './snapshot-file.ts'
 
 export type OpenSnapshotsOptions = {
@@ -149,7 +149,7 @@ async function* walk(file: AsyncDiskFile, path: string): AsyncGenerator<Uint8Arr
   }
 }
 
-function refuseDamaged(verdict: SnapshotVerdict, path: string): void {
+function refuseDamaged(verdict: SnapshotVerification, path: string): void {
   switch (verdict.kind) {
     case 'whole':
       return

@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path'
 import type { Disk, DiskFile } from './disk.ts'
-import { cleanUp } from './errors.ts'
-import { newSpareName, spareName } from './layout.ts'
-import { versionAt } from './record.ts'
+import { cleanUpIgnoringErrors } from './errors.ts'
+import { spareName, temporarySpareName } from './layout.ts'
+import { readFormatVersion } from './record.ts'
 
 const sliceBytes = 1024 * 1024
 const zeroSlice = new Uint8Array(sliceBytes)
@@ -76,7 +76,7 @@ export class SpareSegment {
       this.#disk.syncDirectory(this.#folder)
       this.#state = { kind: 'ready', isRecycled: false }
     } catch (error) {
-      cleanUp(() => this.#giveUp())
+      cleanUpIgnoringErrors(() => this.#giveUp())
       throw error
     }
   }
@@ -110,7 +110,7 @@ export class SpareSegment {
   }
 
   get #fillingPath(): string {
-    return join(this.#folder, newSpareName)
+    return join(this.#folder, temporarySpareName)
   }
 
   #giveUp(): void {
@@ -137,6 +137,6 @@ export class SpareSegment {
       file.close()
     }
     // A recycled spare still starts with its old first record.
-    return { kind: 'ready', isRecycled: versionAt(start, 0) !== undefined || start.some((byte) => byte !== 0) }
+    return { kind: 'ready', isRecycled: readFormatVersion(start, 0) !== undefined || start.some((byte) => byte !== 0) }
   }
 }

@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from './crc32.ts'
-import { decodeSegmentInfo, type SegmentInfo, viewOf } from './payload.ts'
+import { decodeSegmentInfo, type SegmentInfo, toDataView } from './payload.ts'
 import {
   alignToSector,
   findHeader,
@@ -15,12 +15,12 @@ import {
   headerBytes,
   isPayloadValid,
   type RecordHeader,
+  readFormatVersion,
   readHeader,
   recordBytes,
   recordMagic,
   recordType,
   recordTypeMax,
-  versionAt,
 } from './record.ts'
 
 /** What is wrong with a segment, and where. */
@@ -45,7 +45,7 @@ export type SegmentWalk = {
 }
 
 /** The checksum seed for all records of a segment except the first, which uses 0. */
-export const seedOf = (segmentId: string): number => crc32(Buffer.from(segmentId, 'hex'), 0, 8, 0)
+export const checksumSeedOf = (segmentId: string): number => crc32(Buffer.from(segmentId, 'hex'), 0, 8, 0)
 
 /**
  * Scans a segment.
@@ -57,14 +57,14 @@ export function walkSegment(
   bytes: Buffer,
   take: (header: RecordHeader, at: number) => string | undefined,
 ): SegmentWalk {
-  const view = viewOf(bytes)
+  const view = toDataView(bytes)
   const first = readHeader(bytes, view, 0, 0)
   const info =
     first !== undefined && first.type === recordType.segment && isPayloadValid(bytes, 0, first, 0)
       ? decodeSegmentInfo(bytes.subarray(headerBytes, headerBytes + first.payloadBytes))
       : undefined
   if (first === undefined || info === undefined) return unreadable(classifyStart(bytes))
-  const seed = seedOf(info.id)
+  const seed = checksumSeedOf(info.id)
   const firstSequence = first.sequence
   let [sequence, at] = [firstSequence, 0]
   let [batchSequence, batchAt, flushOffset, lastType] = [firstSequence, 0, 0, 0]
@@ -118,7 +118,7 @@ function unreadable(problem: SegmentProblem): SegmentWalk {
 }
 
 function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {
-  const version = versionAt(bytes, at) ?? 0
+  const version = readFormatVersion(bytes, at) ?? 0
   if (version <= formatVersion) return undefined
   return { kind: 'newer-version', offset: at + 3, what: `format version ${version}, newer than ${formatVersion}` }
 }
@@ -130,9 +130,9 @@ function classifyStart(bytes: Buffer): SegmentProblem {
     // If the checksum passes with our version in place, the version byte is corrupt, not newer.
     const repaired = Buffer.from(bytes.subarray(0, headerBytes))
     repaired[3] = formatVersion
-    if (readHeader(repaired, viewOf(repaired), 0, 0) === undefined) return newer
+    if (readHeader(repaired, toDataView(repaired), 0, 0) === undefined) return newer
   }
-  if (bytes.length > 0 && bytes.indexOf(recordMagic) < 0 && !isZero(bytes, 0)) {
+  if (bytes.length > 0 && bytes.indexOf(recordMagic) < 0 && !isZeroFilled(bytes, 0)) {
     return { kind: 'not-a-log', offset: 0, what: 'no record of a log anywhere in it' }
   }
   return { kind: 'corrupt', offset: 0, what: 'the first record of the segment is damaged' }
@@ -168,17 +168,17 @@ function classifyTail(
   if (info.isRecycled) {
     // A recycled file has stale data after the end of the log. A clean end is recognized by the zeros that each write
     // appends, through the position of the next flush's header.
-    if (ownEnd === 0 && isZero(bytes, offset, alignToSector(offset) + headerBytes)) return undefined
+    if (ownEnd === 0 && isZeroFilled(bytes, offset, alignToSector(offset) + headerBytes)) return undefined
     return { kind: 'torn', offset, endOffset: Math.max(ownEnd, Math.min(bytes.length, offset + 65_536)) }
   }
-  if (isZero(bytes, offset)) return undefined
+  if (isZeroFilled(bytes, offset)) return undefined
   return { kind: 'torn', offset, endOffset: endOfContent(bytes) }
 }
 
 const zeros = Buffer.alloc(65_536)
 
 /** Whether all bytes of a range are zero. */
-export function isZero(bytes: Buffer, from: number, to = bytes.length): boolean {
+export function isZeroFilled(bytes: Buffer, from: number, to = bytes.length): boolean {
   const end = Math.min(to, bytes.length)
   for (let at = from; at < end; at += zeros.length) {
     const next = Math.min(at + zeros.length, end)
@@ -189,7 +189,7 @@ export function isZero(bytes: Buffer, from: number, to = bytes.length): boolean 
 
 function endOfContent(bytes: Buffer): number {
   let end = bytes.length
-  while (end > zeros.length && isZero(bytes, end - zeros.length, end)) end -= zeros.length
+  while (end > zeros.length && isZeroFilled(bytes, end - zeros.length, end)) end -= zeros.length
   while (end > 0 && bytes[end - 1] === 0) end--
   return end
 }

@@ -17,7 +17,7 @@ type Slice = readonly (ListedNode | ListedPart)[]
 const bytesPerSlice = 262_144
 const comparisonsPerSlice = 8192
 /** Larger values are returned in pieces of this size, which take about 4 ms to escape in the worst case. */
-export const bytesPerPiece = 131_072
+export const valueChunkBytes = 131_072
 
 const nothing: readonly never[] = []
 
@@ -99,17 +99,17 @@ function* walk(
     const version = tree.versionAt(slot, view.epoch)
     const length = tree.valueLengthOf(version)
     const isNamePlain = tree.isNamePlain(slot)
-    bytes += pathLength + Math.min(length, bytesPerPiece)
-    if (length <= bytesPerPiece) {
+    bytes += pathLength + Math.min(length, valueChunkBytes)
+    if (length <= valueChunkBytes) {
       slice.push({ ...nodeAt(tree, version), name, isNamePlain, depth, bytesLeft: 0 })
       return
     }
     slice.push({ ...nodeAt(tree, version, ''), name, isNamePlain, depth, bytesLeft: length })
     // Yield the node before its value, so that little work is wasted if the client has disconnected.
-    for (let at = 0; at < length; at += bytesPerPiece) {
+    for (let at = 0; at < length; at += valueChunkBytes) {
       yield take()
       // The value may have been overwritten since the last slice, so look up the view's version for each piece.
-      const more = tree.valuePart(tree.versionAt(slot, view.epoch), at, at + bytesPerPiece)
+      const more = tree.valuePart(tree.versionAt(slot, view.epoch), at, at + valueChunkBytes)
       slice.push({ more, bytesLeft: length - at - more.length })
       bytes += more.length
     }

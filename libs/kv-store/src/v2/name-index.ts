@@ -4,7 +4,7 @@
  */
 import type { ByteString } from '@cluster/prelude'
 import type { ByteSlabs } from './byte-slabs.ts'
-import { field, nameLengthMask, type Slot, type SlotTable } from './slot-table.ts'
+import { nameLengthMask, type Slot, type SlotTable, slotField } from './slot-table.ts'
 
 const bucketsPerChunk = 65_536
 const firstBuckets = 256
@@ -68,22 +68,22 @@ export class NameIndex {
       if (chunk === undefined) return 0
       const at = (slot & 0xffff) << 4
       if (
-        chunk[at | field.hash] === hash &&
-        chunk[at | field.parent] === parent &&
-        ((chunk[at | field.nameLengthAndFlags] ?? 0) & nameLengthMask) === length &&
-        this.#slabs.equals(chunk[at | field.nameRef] ?? 0, path, start, end)
+        chunk[at | slotField.hash] === hash &&
+        chunk[at | slotField.parent] === parent &&
+        ((chunk[at | slotField.nameLengthAndFlags] ?? 0) & nameLengthMask) === length &&
+        this.#slabs.equals(chunk[at | slotField.nameRef] ?? 0, path, start, end)
       ) {
         return slot
       }
-      slot = chunk[at | field.hashNext] ?? 0
+      slot = chunk[at | slotField.hashNext] ?? 0
     }
     return 0
   }
 
   /** Inserts a node whose parent, name and hash are already set. */
   add(slot: Slot): void {
-    const bucket = this.#bucketOf(this.#slots.get(slot, field.hash))
-    this.#slots.set(slot, field.hashNext, this.#head(bucket))
+    const bucket = this.#bucketOf(this.#slots.get(slot, slotField.hash))
+    this.#slots.set(slot, slotField.hashNext, this.#head(bucket))
     this.#setHead(bucket, slot)
     this.#count++
     // Keep the load factor at 0.5, because each step along a chain is a cache miss.
@@ -94,8 +94,8 @@ export class NameIndex {
   }
 
   remove(slot: Slot): void {
-    const bucket = this.#bucketOf(this.#slots.get(slot, field.hash))
-    const next = this.#slots.get(slot, field.hashNext)
+    const bucket = this.#bucketOf(this.#slots.get(slot, slotField.hash))
+    const next = this.#slots.get(slot, slotField.hashNext)
     let current = this.#head(bucket)
     if (current === slot) {
       this.#setHead(bucket, next)
@@ -103,12 +103,12 @@ export class NameIndex {
       let previous = current
       while (current !== slot && current !== 0) {
         previous = current
-        current = this.#slots.get(current, field.hashNext)
+        current = this.#slots.get(current, slotField.hashNext)
       }
       if (current === 0) return
-      this.#slots.set(previous, field.hashNext, next)
+      this.#slots.set(previous, slotField.hashNext, next)
     }
-    this.#slots.set(slot, field.hashNext, 0)
+    this.#slots.set(slot, slotField.hashNext, 0)
     this.#count--
   }
 
@@ -140,12 +140,12 @@ export class NameIndex {
     let kept = 0
     let moved = 0
     while (slot !== 0) {
-      const next = this.#slots.get(slot, field.hashNext)
-      if ((this.#slots.get(slot, field.hash) & (this.#half * 2 - 1)) >>> 0 === added) {
-        this.#slots.set(slot, field.hashNext, moved)
+      const next = this.#slots.get(slot, slotField.hashNext)
+      if ((this.#slots.get(slot, slotField.hash) & (this.#half * 2 - 1)) >>> 0 === added) {
+        this.#slots.set(slot, slotField.hashNext, moved)
         moved = slot
       } else {
-        this.#slots.set(slot, field.hashNext, kept)
+        this.#slots.set(slot, slotField.hashNext, kept)
         kept = slot
       }
       slot = next

@@ -5,7 +5,7 @@ import type { StoreNode } from './event.ts'
 import type { Slot } from './slot-table.ts'
 import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, recordTag } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
-import { createState, type StoreOptions, TreeStore } from './store.ts'
+import { createStoreState, type StoreOptions, TreeStore } from './store.ts'
 import type { Store } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
 import { rootSlot } from './tree.ts'
@@ -47,7 +47,7 @@ class PartReader implements Restore {
 
   constructor(options: StoreOptions) {
     this.#codec = options.codec ?? pureLatin1
-    this.#state = createState(options)
+    this.#state = createStoreState(options)
   }
 
   add(part: Uint8Array): void {

@@ -8,7 +8,7 @@ import { KvStoreError } from '../errors.ts'
 export type Slot = number
 
 /** The word offsets within a slot. Some words are reused for directories, removed nodes and saved versions. */
-export const field = {
+export const slotField = {
   /** The parent directory. In a saved version: the node that it is a version of. */
   parent: 0,
   /** Siblings, in the order in which they were added. */
@@ -97,8 +97,8 @@ export class SlotTable {
   allocate(): Slot {
     const free = this.#free
     if (free !== 0) {
-      this.#free = this.get(free, field.hashNext)
-      this.set(free, field.hashNext, 0)
+      this.#free = this.get(free, slotField.hashNext)
+      this.set(free, slotField.hashNext, 0)
       return free
     }
     if (this.#used === this.#capacity) this.#grow()
@@ -108,7 +108,7 @@ export class SlotTable {
   release(slot: Slot): void {
     const at = (slot & 0xffff) << 4
     this.chunks[slot >>> 16]?.fill(0, at, at + 16)
-    this.set(slot, field.hashNext, this.#free)
+    this.set(slot, slotField.hashNext, this.#free)
     this.#free = slot
   }
 

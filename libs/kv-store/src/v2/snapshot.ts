@@ -1,7 +1,7 @@
 /** Serializes a store from a view, one part at a time; see docs/formats/keyspace.md. */
 import { pureLatin1 } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
-import { field, nameLengthMask, type Slot } from './slot-table.ts'
+import { nameLengthMask, type Slot, slotField } from './slot-table.ts'
 import { eventActions, eventFlag, nodeFlag, partHeaderBytes, recordTag, writtenVersion } from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import type { StoreState } from './store-state.ts'
@@ -61,7 +61,7 @@ export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint
 }
 
 /** Encodes the tree and index without counters and history, which differ between members. */
-export const encodeContent = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
+export const encodeContentForHash = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
   encodeParts(state.tree, epoch, [state.index], [], new PartWriter(contentPartBytes))
 
 /** Fixed for all members, because part boundaries affect the bytes that are hashed. */
@@ -90,7 +90,7 @@ function* encodeParts(
     }
     let next = tree.nextSibling(slot, epoch)
     while (next === 0 && depth > 0) {
-      slot = tree.slots.get(slot, field.parent)
+      slot = tree.slots.get(slot, slotField.parent)
       depth--
       next = tree.nextSibling(slot, epoch)
     }
@@ -145,10 +145,10 @@ function* writeNode(
   const { slots, slabs } = tree
   const isDirectory = tree.isDirectory(slot)
   const deadlineMs = tree.deadlineOf(version)
-  const nameRef = slots.get(slot, field.nameRef)
-  const nameLength = slots.get(slot, field.nameLengthAndFlags) & nameLengthMask
-  const valueRef = isDirectory ? 0 : slots.get(version, field.valueRef)
-  const valueLength = isDirectory ? 0 : slots.get(version, field.valueLength)
+  const nameRef = slots.get(slot, slotField.nameRef)
+  const nameLength = slots.get(slot, slotField.nameLengthAndFlags) & nameLengthMask
+  const valueRef = isDirectory ? 0 : slots.get(version, slotField.valueRef)
+  const valueLength = isDirectory ? 0 : slots.get(version, slotField.valueLength)
   writer.byte(recordTag.node)
   writer.byte((isDirectory ? nodeFlag.isDirectory : 0) | (deadlineMs === undefined ? 0 : nodeFlag.hasDeadline))
   if (deadlineMs !== undefined) writer.float(deadlineMs)

@@ -7,9 +7,9 @@ import { clientPath } from './client-path.ts'
 import type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
-import { bytesPerPiece, listNode } from './listing.ts'
+import { listNode, valueChunkBytes } from './listing.ts'
 import type { Slot } from './slot-table.ts'
-import { encodeContent, encodeSnapshot } from './snapshot.ts'
+import { encodeContentForHash, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
 import type {
   AppliedAt,
@@ -50,7 +50,7 @@ export type StoreOptions = {
 }
 
 /** Creates an empty store at index 0, with only the built-in directories `/0` and `/1`. */
-export const createStore = (options: StoreOptions = {}): Store => new TreeStore(createState(options))
+export const createStore = (options: StoreOptions = {}): Store => new TreeStore(createStoreState(options))
 
 /** A node imported from another etcd v2 store. */
 export type ImportedNode = {
@@ -68,7 +68,7 @@ export type ImportedNode = {
  * @param nodes each directory must come before its children
  */
 export function createStoreFromNodes(index: number, nodes: Iterable<ImportedNode>, options: StoreOptions = {}): Store {
-  const state = createState(options)
+  const state = createStoreState(options)
   const { tree } = state
   for (const { path, value, createdIndex, modifiedIndex, deadlineMs } of nodes) {
     const found = tree.walk(path)
@@ -82,7 +82,7 @@ export function createStoreFromNodes(index: number, nodes: Iterable<ImportedNode
 }
 
 /** The state of an empty store. */
-export function createState({
+export function createStoreState({
   codec = pureLatin1,
   hashSeed = 0,
   historyBytesMax = storeLimits.historyBytesMax,
@@ -183,7 +183,7 @@ export class TreeStore implements Store {
       return this.#refuseAtStop(path)
     }
     this.#counters.getsSuccess++
-    if (tree.isDirectory(slot) || tree.valueLengthOf(slot) > bytesPerPiece) {
+    if (tree.isDirectory(slot) || tree.valueLengthOf(slot) > valueChunkBytes) {
       return listNode(tree, slot, path, this.index, options, this.#state.sliceNodesMax)
     }
     return { kind: 'file', index: this.index, node: nodeAt(tree, slot) }
@@ -229,7 +229,7 @@ export class TreeStore implements Store {
   }
 
   content(): SnapshotParts {
-    return this.#openParts(encodeContent)
+    return this.#openParts(encodeContentForHash)
   }
 
   #openParts(encode: typeof encodeSnapshot): SnapshotParts {

@@ -11,7 +11,7 @@ import { assert, type ByteString, type Latin1Codec } from '@cluster/prelude'
 import { ByteSlabs } from './byte-slabs.ts'
 import type { StoreNode } from './event.ts'
 import { finalizeHash, hashCharacter, NameIndex } from './name-index.ts'
-import { field, nameLengthMask, type Slot, SlotTable, slotFlag } from './slot-table.ts'
+import { nameLengthMask, type Slot, SlotTable, slotField, slotFlag } from './slot-table.ts'
 import { TtlQueue } from './ttl-queue.ts'
 
 /** The node at the top, above `/0`, `/1` and `/2`. */
@@ -24,7 +24,7 @@ const slash = 47
 const nameBytesMax = nameLengthMask
 
 /** Where a failed `walk` stopped. */
-export type WalkStop = {
+export type LookupFailure = {
   /** The etcd error code: 100 (key not found) or 104 (not a directory). */
   code: 100 | 104
   /** The deepest directory of the path that exists. */
@@ -54,7 +54,7 @@ export class Tree {
   readonly slabs: ByteSlabs
   readonly ttl = new TtlQueue(this.slots)
   /** Why the last `walk` returned 0. */
-  readonly stop: WalkStop = { code: 100, directory: 0, start: 0, end: 0 }
+  readonly stop: LookupFailure = { code: 100, directory: 0, start: 0, end: 0 }
   readonly #names: NameIndex
   readonly #openEpochs: number[] = []
   /** Deadlines of removed nodes that have left the TTL heap but may still be visible in an open view. */
@@ -70,12 +70,12 @@ export class Tree {
     this.#names = new NameIndex(this.slots, this.slabs, hashSeed)
     const root = this.slots.allocate()
     assert(root === rootSlot, 'the root is the first node')
-    this.slots.set(root, field.nameLengthAndFlags, slotFlag.isDirectory | slotFlag.isNamePlain)
+    this.slots.set(root, slotField.nameLengthAndFlags, slotFlag.isDirectory | slotFlag.isNamePlain)
   }
 
   /** The number of nodes, without the root. */
   get nodeCount(): number {
-    return this.slots.get(rootSlot, field.descendantCount)
+    return this.slots.get(rootSlot, slotField.descendantCount)
   }
 
   get sizeBytes(): number {
@@ -142,8 +142,12 @@ export class Tree {
     }
     // Update the descendant counts once, not per node: a path may have hundreds of thousands of elements.
     let below = 0
-    for (let at = this.slots.get(parent, field.parent); at !== existing; at = this.slots.get(at, field.parent)) {
-      this.slots.set(at, field.descendantCount, ++below)
+    for (
+      let at = this.slots.get(parent, slotField.parent);
+      at !== existing;
+      at = this.slots.get(at, slotField.parent)
+    ) {
+      this.slots.set(at, slotField.descendantCount, ++below)
     }
     this.#count(existing, added)
     return parent
@@ -168,25 +172,25 @@ export class Tree {
     if (isPlainGoJson(name)) flags |= slotFlag.isNamePlain
     const nameRef = this.slabs.allocate(name.length)
     this.slabs.write(nameRef, name)
-    slots.set(slot, field.nameRef, nameRef)
-    slots.set(slot, field.nameLengthAndFlags, name.length | flags)
-    slots.set(slot, field.parent, parent)
-    slots.set(slot, field.hash, this.#names.hash(parent, path, start, end))
-    slots.set(slot, field.createdEpoch, this.#epoch)
-    slots.set(slot, field.createdLow, index >>> 0)
+    slots.set(slot, slotField.nameRef, nameRef)
+    slots.set(slot, slotField.nameLengthAndFlags, name.length | flags)
+    slots.set(slot, slotField.parent, parent)
+    slots.set(slot, slotField.hash, this.#names.hash(parent, path, start, end))
+    slots.set(slot, slotField.createdEpoch, this.#epoch)
+    slots.set(slot, slotField.createdLow, index >>> 0)
     const high = Math.floor(index / 2 ** 32)
-    slots.set(slot, field.indexHigh, ((high << 16) | high) >>> 0)
-    if (!isDirectory) slots.set(slot, field.modifiedLow, index >>> 0)
+    slots.set(slot, slotField.indexHigh, ((high << 16) | high) >>> 0)
+    if (!isDirectory) slots.set(slot, slotField.modifiedLow, index >>> 0)
     this.#names.add(slot)
-    const last = slots.get(parent, field.lastChild)
+    const last = slots.get(parent, slotField.lastChild)
     if (last === 0) {
-      slots.set(parent, field.firstChild, slot)
+      slots.set(parent, slotField.firstChild, slot)
     } else {
-      slots.set(last, field.next, slot)
-      slots.set(slot, field.previous, last)
+      slots.set(last, slotField.next, slot)
+      slots.set(slot, slotField.previous, last)
     }
-    slots.set(parent, field.lastChild, slot)
-    slots.set(parent, field.childCount, slots.get(parent, field.childCount) + 1)
+    slots.set(parent, slotField.lastChild, slot)
+    slots.set(parent, slotField.childCount, slots.get(parent, slotField.childCount) + 1)
     return slot
   }
 
@@ -194,21 +198,21 @@ export class Tree {
   write(slot: Slot, value: ByteString, created: number, modified: number): void {
     const slots = this.slots
     const isPreserved = this.#preserve(slot)
-    const oldLength = slots.get(slot, field.valueLength)
-    const oldRef = slots.get(slot, field.valueRef)
+    const oldLength = slots.get(slot, slotField.valueLength)
+    const oldRef = slots.get(slot, slotField.valueRef)
     let ref = oldRef
     if (isPreserved || !this.slabs.isSameCell(oldLength, value.length)) {
       if (!isPreserved) this.slabs.free(oldRef, oldLength)
       ref = this.slabs.allocate(value.length)
-      slots.set(slot, field.valueRef, ref)
+      slots.set(slot, slotField.valueRef, ref)
     }
     this.slabs.write(ref, value)
-    slots.set(slot, field.valueLength, value.length)
-    const word = slots.get(slot, field.nameLengthAndFlags)
+    slots.set(slot, slotField.valueLength, value.length)
+    const word = slots.get(slot, slotField.nameLengthAndFlags)
     const isValuePlain = this.slabs.isPlain(ref, value.length)
     slots.set(
       slot,
-      field.nameLengthAndFlags,
+      slotField.nameLengthAndFlags,
       isValuePlain ? word | slotFlag.isValuePlain : word & ~slotFlag.isValuePlain,
     )
     this.#setIndexes(slot, created, modified)
@@ -218,18 +222,18 @@ export class Tree {
   touch(slot: Slot, created: number, modified: number): void {
     if (this.#preserve(slot)) {
       // The saved version now owns the value's bytes, so the node needs its own copy.
-      const length = this.slots.get(slot, field.valueLength)
-      const value = this.slabs.read(this.slots.get(slot, field.valueRef), length)
+      const length = this.slots.get(slot, slotField.valueLength)
+      const value = this.slabs.read(this.slots.get(slot, slotField.valueRef), length)
       const ref = this.slabs.allocate(length)
       this.slabs.write(ref, value)
-      this.slots.set(slot, field.valueRef, ref)
+      this.slots.set(slot, slotField.valueRef, ref)
     }
     this.#setIndexes(slot, created, modified)
   }
 
   /** Sets or (with undefined) clears the time at which a node expires. */
   setDeadline(slot: Slot, deadlineMs: number | undefined): void {
-    if (deadlineMs === undefined && this.slots.get(slot, field.ttlPosition) === 0) return
+    if (deadlineMs === undefined && this.slots.get(slot, slotField.ttlPosition) === 0) return
     if (this.isDirectory(slot)) this.#preserve(slot)
     this.ttl.put(slot, deadlineMs)
   }
@@ -237,25 +241,25 @@ export class Tree {
   /** Removes a node and its descendants. */
   remove(slot: Slot): void {
     const slots = this.slots
-    const parent = slots.get(slot, field.parent)
+    const parent = slots.get(slot, slotField.parent)
     this.#names.remove(slot)
-    slots.set(slot, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | slotFlag.isRemoved)
-    slots.set(parent, field.childCount, slots.get(parent, field.childCount) - 1)
-    const below = this.isDirectory(slot) ? slots.get(slot, field.descendantCount) : 0
+    slots.set(slot, slotField.nameLengthAndFlags, slots.get(slot, slotField.nameLengthAndFlags) | slotFlag.isRemoved)
+    slots.set(parent, slotField.childCount, slots.get(parent, slotField.childCount) - 1)
+    const below = this.isDirectory(slot) ? slots.get(slot, slotField.descendantCount) : 0
     this.#count(parent, -1 - below)
     if (this.#openEpochs.length === 0) {
-      if (slots.get(slot, field.ttlPosition) !== 0) this.ttl.put(slot, undefined)
+      if (slots.get(slot, slotField.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       this.#unlink(slot)
-      const hasNothingBelow = !this.isDirectory(slot) || slots.get(slot, field.firstChild) === 0
+      const hasNothingBelow = !this.isDirectory(slot) || slots.get(slot, slotField.firstChild) === 0
       // Saved versions that are not reclaimed yet refer to this slot, so it can be freed only if there are none.
-      if (hasNothingBelow && slots.get(slot, field.version) === 0) {
+      if (hasNothingBelow && slots.get(slot, slotField.version) === 0) {
         this.#release(slot)
         return
       }
       // Clear the parent, whose slot may be freed and reused before this node is reclaimed.
-      slots.set(slot, field.parent, 0)
+      slots.set(slot, slotField.parent, 0)
     }
-    slots.set(slot, field.hash, this.#epoch)
+    slots.set(slot, slotField.hash, this.#epoch)
     this.#enqueueGarbage(slot)
   }
 
@@ -270,67 +274,71 @@ export class Tree {
   }
 
   isDirectory(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isDirectory) !== 0
+    return (this.slots.get(slot, slotField.nameLengthAndFlags) & slotFlag.isDirectory) !== 0
   }
 
   isHidden(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isHidden) !== 0
+    return (this.slots.get(slot, slotField.nameLengthAndFlags) & slotFlag.isHidden) !== 0
   }
 
   isNamePlain(slot: Slot): boolean {
-    return (this.slots.get(slot, field.nameLengthAndFlags) & slotFlag.isNamePlain) !== 0
+    return (this.slots.get(slot, slotField.nameLengthAndFlags) & slotFlag.isNamePlain) !== 0
   }
 
   isValuePlain(version: Slot): boolean {
-    return (this.slots.get(version, field.nameLengthAndFlags) & slotFlag.isValuePlain) !== 0
+    return (this.slots.get(version, slotField.nameLengthAndFlags) & slotFlag.isValuePlain) !== 0
   }
 
   nameOf(slot: Slot): ByteString {
-    const length = this.slots.get(slot, field.nameLengthAndFlags) & nameLengthMask
-    return this.slabs.read(this.slots.get(slot, field.nameRef), length)
+    const length = this.slots.get(slot, slotField.nameLengthAndFlags) & nameLengthMask
+    return this.slabs.read(this.slots.get(slot, slotField.nameRef), length)
   }
 
   /** The value of a file, or of one of its saved versions. */
   valueOf(version: Slot): ByteString {
-    return this.slabs.read(this.slots.get(version, field.valueRef), this.slots.get(version, field.valueLength))
+    return this.slabs.read(this.slots.get(version, slotField.valueRef), this.slots.get(version, slotField.valueLength))
   }
 
   /** The length of a file's value; 0 for a directory. */
   valueLengthOf(version: Slot): number {
-    return this.isDirectory(version) ? 0 : this.slots.get(version, field.valueLength)
+    return this.isDirectory(version) ? 0 : this.slots.get(version, slotField.valueLength)
   }
 
   /** Bytes `from` to `to` of a value, or to its end. */
   valuePart(version: Slot, from: number, to: number): ByteString {
-    const length = this.slots.get(version, field.valueLength)
-    return this.slabs.readPart(this.slots.get(version, field.valueRef), length, from, Math.min(to, length))
+    const length = this.slots.get(version, slotField.valueLength)
+    return this.slabs.readPart(this.slots.get(version, slotField.valueRef), length, from, Math.min(to, length))
   }
 
   createdOf(version: Slot): number {
-    return (this.slots.get(version, field.indexHigh) >>> 16) * 2 ** 32 + this.slots.get(version, field.createdLow)
+    return (
+      (this.slots.get(version, slotField.indexHigh) >>> 16) * 2 ** 32 + this.slots.get(version, slotField.createdLow)
+    )
   }
 
   modifiedOf(version: Slot): number {
     if (this.isDirectory(version)) return this.createdOf(version)
-    return (this.slots.get(version, field.indexHigh) & 0xffff) * 2 ** 32 + this.slots.get(version, field.modifiedLow)
+    return (
+      (this.slots.get(version, slotField.indexHigh) & 0xffff) * 2 ** 32 + this.slots.get(version, slotField.modifiedLow)
+    )
   }
 
   deadlineOf(version: Slot): number | undefined {
-    if ((this.slots.get(version, field.nameLengthAndFlags) & slotFlag.isVersion) === 0) {
+    if ((this.slots.get(version, slotField.nameLengthAndFlags) & slotFlag.isVersion) === 0) {
       return this.ttl.deadlineOf(version) ?? this.#lateDeadlines.get(version)
     }
-    const deadlineMs = this.slots.getFloat(version, field.hash)
+    const deadlineMs = this.slots.getFloat(version, slotField.hash)
     return Number.isNaN(deadlineMs) ? undefined : deadlineMs
   }
 
   childCountOf(slot: Slot): number {
-    return this.slots.get(slot, field.childCount)
+    return this.slots.get(slot, slotField.childCount)
   }
 
   /** The full path of a node. */
   pathOf(slot: Slot): ByteString {
     let path = ''
-    for (let at = slot; at !== rootSlot; at = this.slots.get(at, field.parent)) path = `/${this.nameOf(at)}${path}`
+    for (let at = slot; at !== rootSlot; at = this.slots.get(at, slotField.parent)) path = `/${this.nameOf(at)}${path}`
     return path === '' ? '/' : path
   }
 
@@ -348,21 +356,21 @@ export class Tree {
 
   /** The first child that is visible in an epoch; 0 if there is none. */
   firstChild(directory: Slot, epoch: number): Slot {
-    return this.#visible(this.slots.get(directory, field.firstChild), epoch)
+    return this.#visible(this.slots.get(directory, slotField.firstChild), epoch)
   }
 
   /** The next sibling that is visible in an epoch; 0 if there is none. */
   nextSibling(slot: Slot, epoch: number): Slot {
-    return this.#visible(this.slots.get(slot, field.next), epoch)
+    return this.#visible(this.slots.get(slot, slotField.next), epoch)
   }
 
   /** The version of a node that is visible in an epoch. */
   versionAt(slot: Slot, epoch: number): Slot {
     let best = slot
-    let version = this.slots.get(slot, field.version)
-    while (version !== 0 && this.slots.get(version, field.createdEpoch) >= epoch) {
+    let version = this.slots.get(slot, slotField.version)
+    while (version !== 0 && this.slots.get(version, slotField.createdEpoch) >= epoch) {
       best = version
-      version = this.slots.get(version, field.version)
+      version = this.slots.get(version, slotField.version)
     }
     return best
   }
@@ -382,17 +390,17 @@ export class Tree {
       const head = this.#reclaimHead
       const slot = this.#reclaiming === 0 ? head : this.#reclaiming
       if (slot === head && !this.#isUnseen(head)) return
-      const word = slots.get(slot, field.nameLengthAndFlags)
+      const word = slots.get(slot, slotField.nameLengthAndFlags)
       const child =
         (word & (slotFlag.isVersion | slotFlag.isDirectory)) === slotFlag.isDirectory
-          ? slots.get(slot, field.firstChild)
+          ? slots.get(slot, slotField.firstChild)
           : 0
       if (child !== 0) {
         this.#reclaiming = child
         continue
       }
       // Continue with the parent: a removed directory is freed after its contents.
-      this.#reclaiming = slot === head ? 0 : slots.get(slot, field.parent)
+      this.#reclaiming = slot === head ? 0 : slots.get(slot, slotField.parent)
       if (slot === head) this.#dequeueGarbage(head)
       else this.#names.remove(slot)
       this.#unlink(slot)
@@ -401,20 +409,20 @@ export class Tree {
   }
 
   #isUnseen(garbage: Slot): boolean {
-    const isVersion = (this.slots.get(garbage, field.nameLengthAndFlags) & slotFlag.isVersion) !== 0
-    const stamp = this.slots.get(garbage, isVersion ? field.createdEpoch : field.hash)
+    const isVersion = (this.slots.get(garbage, slotField.nameLengthAndFlags) & slotFlag.isVersion) !== 0
+    const stamp = this.slots.get(garbage, isVersion ? slotField.createdEpoch : slotField.hash)
     return stamp < (this.#openEpochs[0] ?? liveEpoch)
   }
 
   #enqueueGarbage(slot: Slot): void {
-    this.slots.set(slot, field.hashNext, 0)
+    this.slots.set(slot, slotField.hashNext, 0)
     if (this.#reclaimTail === 0) this.#reclaimHead = slot
-    else this.slots.set(this.#reclaimTail, field.hashNext, slot)
+    else this.slots.set(this.#reclaimTail, slotField.hashNext, slot)
     this.#reclaimTail = slot
   }
 
   #dequeueGarbage(head: Slot): void {
-    this.#reclaimHead = this.slots.get(head, field.hashNext)
+    this.#reclaimHead = this.slots.get(head, slotField.hashNext)
     if (this.#reclaimHead === 0) this.#reclaimTail = 0
   }
 
@@ -425,23 +433,23 @@ export class Tree {
   #preserve(slot: Slot): boolean {
     if (this.#openEpochs.length === 0) return false
     const slots = this.slots
-    const newest = slots.get(slot, field.version)
-    if (slots.get(slot, field.createdEpoch) === this.#epoch) return false
-    if (newest !== 0 && slots.get(newest, field.createdEpoch) === this.#epoch) return false
+    const newest = slots.get(slot, slotField.version)
+    if (slots.get(slot, slotField.createdEpoch) === this.#epoch) return false
+    if (newest !== 0 && slots.get(newest, slotField.createdEpoch) === this.#epoch) return false
     const version = slots.allocate()
-    slots.set(version, field.parent, slot)
-    slots.set(version, field.nameLengthAndFlags, slots.get(slot, field.nameLengthAndFlags) | slotFlag.isVersion)
-    slots.set(version, field.createdLow, slots.get(slot, field.createdLow))
-    slots.set(version, field.indexHigh, slots.get(slot, field.indexHigh))
+    slots.set(version, slotField.parent, slot)
+    slots.set(version, slotField.nameLengthAndFlags, slots.get(slot, slotField.nameLengthAndFlags) | slotFlag.isVersion)
+    slots.set(version, slotField.createdLow, slots.get(slot, slotField.createdLow))
+    slots.set(version, slotField.indexHigh, slots.get(slot, slotField.indexHigh))
     if (!this.isDirectory(slot)) {
-      slots.set(version, field.valueRef, slots.get(slot, field.valueRef))
-      slots.set(version, field.valueLength, slots.get(slot, field.valueLength))
-      slots.set(version, field.modifiedLow, slots.get(slot, field.modifiedLow))
+      slots.set(version, slotField.valueRef, slots.get(slot, slotField.valueRef))
+      slots.set(version, slotField.valueLength, slots.get(slot, slotField.valueLength))
+      slots.set(version, slotField.modifiedLow, slots.get(slot, slotField.modifiedLow))
     }
-    slots.setFloat(version, field.hash, this.ttl.deadlineOf(slot) ?? Number.NaN)
-    slots.set(version, field.createdEpoch, this.#epoch)
-    slots.set(version, field.version, newest)
-    slots.set(slot, field.version, version)
+    slots.setFloat(version, slotField.hash, this.ttl.deadlineOf(slot) ?? Number.NaN)
+    slots.set(version, slotField.createdEpoch, this.#epoch)
+    slots.set(version, slotField.version, newest)
+    slots.set(slot, slotField.version, version)
     this.#enqueueGarbage(version)
     return true
   }
@@ -450,66 +458,66 @@ export class Tree {
     const slots = this.slots
     let slot = start
     while (slot !== 0) {
-      const isRemoved = (slots.get(slot, field.nameLengthAndFlags) & slotFlag.isRemoved) !== 0
-      if (slots.get(slot, field.createdEpoch) < epoch && (!isRemoved || slots.get(slot, field.hash) >= epoch))
+      const isRemoved = (slots.get(slot, slotField.nameLengthAndFlags) & slotFlag.isRemoved) !== 0
+      if (slots.get(slot, slotField.createdEpoch) < epoch && (!isRemoved || slots.get(slot, slotField.hash) >= epoch))
         return slot
-      slot = slots.get(slot, field.next)
+      slot = slots.get(slot, slotField.next)
     }
     return 0
   }
 
   #isInTree(slot: Slot): boolean {
-    for (let at = slot; at !== rootSlot; at = this.slots.get(at, field.parent)) {
-      if ((this.slots.get(at, field.nameLengthAndFlags) & slotFlag.isRemoved) !== 0) return false
+    for (let at = slot; at !== rootSlot; at = this.slots.get(at, slotField.parent)) {
+      if ((this.slots.get(at, slotField.nameLengthAndFlags) & slotFlag.isRemoved) !== 0) return false
     }
     return true
   }
 
   #setIndexes(slot: Slot, created: number, modified: number): void {
     const slots = this.slots
-    slots.set(slot, field.createdLow, created >>> 0)
-    slots.set(slot, field.modifiedLow, modified >>> 0)
+    slots.set(slot, slotField.createdLow, created >>> 0)
+    slots.set(slot, slotField.modifiedLow, modified >>> 0)
     const high = ((Math.floor(created / 2 ** 32) << 16) | Math.floor(modified / 2 ** 32)) >>> 0
-    slots.set(slot, field.indexHigh, high)
+    slots.set(slot, slotField.indexHigh, high)
   }
 
   #count(directory: Slot, by: number): void {
     const slots = this.slots
-    for (let at = directory; at !== 0; at = slots.get(at, field.parent)) {
-      slots.set(at, field.descendantCount, slots.get(at, field.descendantCount) + by)
+    for (let at = directory; at !== 0; at = slots.get(at, slotField.parent)) {
+      slots.set(at, slotField.descendantCount, slots.get(at, slotField.descendantCount) + by)
     }
   }
 
   /** Unlinks a node from its sibling list, or a saved version from its node's version list. */
   #unlink(slot: Slot): void {
     const slots = this.slots
-    const parent = slots.get(slot, field.parent)
-    if ((slots.get(slot, field.nameLengthAndFlags) & slotFlag.isVersion) !== 0) {
+    const parent = slots.get(slot, slotField.parent)
+    if ((slots.get(slot, slotField.nameLengthAndFlags) & slotFlag.isVersion) !== 0) {
       let newer = parent
-      while (slots.get(newer, field.version) !== slot) newer = slots.get(newer, field.version)
-      slots.set(newer, field.version, slots.get(slot, field.version))
+      while (slots.get(newer, slotField.version) !== slot) newer = slots.get(newer, slotField.version)
+      slots.set(newer, slotField.version, slots.get(slot, slotField.version))
       return
     }
-    const next = slots.get(slot, field.next)
-    const previous = slots.get(slot, field.previous)
-    if (previous !== 0) slots.set(previous, field.next, next)
-    else if (slots.get(parent, field.firstChild) === slot) slots.set(parent, field.firstChild, next)
-    if (next !== 0) slots.set(next, field.previous, previous)
-    else if (slots.get(parent, field.lastChild) === slot) slots.set(parent, field.lastChild, previous)
-    slots.set(slot, field.next, 0)
-    slots.set(slot, field.previous, 0)
+    const next = slots.get(slot, slotField.next)
+    const previous = slots.get(slot, slotField.previous)
+    if (previous !== 0) slots.set(previous, slotField.next, next)
+    else if (slots.get(parent, slotField.firstChild) === slot) slots.set(parent, slotField.firstChild, next)
+    if (next !== 0) slots.set(next, slotField.previous, previous)
+    else if (slots.get(parent, slotField.lastChild) === slot) slots.set(parent, slotField.lastChild, previous)
+    slots.set(slot, slotField.next, 0)
+    slots.set(slot, slotField.previous, 0)
   }
 
   #release(slot: Slot): void {
     const slots = this.slots
-    const word = slots.get(slot, field.nameLengthAndFlags)
+    const word = slots.get(slot, slotField.nameLengthAndFlags)
     if ((word & slotFlag.isVersion) === 0) {
-      if (slots.get(slot, field.ttlPosition) !== 0) this.ttl.put(slot, undefined)
+      if (slots.get(slot, slotField.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       if (this.#lateDeadlines.size > 0) this.#lateDeadlines.delete(slot)
-      this.slabs.free(slots.get(slot, field.nameRef), word & nameLengthMask)
+      this.slabs.free(slots.get(slot, slotField.nameRef), word & nameLengthMask)
     }
     if ((word & slotFlag.isDirectory) === 0) {
-      this.slabs.free(slots.get(slot, field.valueRef), slots.get(slot, field.valueLength))
+      this.slabs.free(slots.get(slot, slotField.valueRef), slots.get(slot, slotField.valueLength))
     }
     slots.release(slot)
   }

@@ -2,7 +2,7 @@
  * A min-heap of nodes by deadline, on typed arrays. Ties are broken by createdIndex and then depth, so that every
  * member expires nodes in the same order, whether it restored a snapshot or replayed the log.
  */
-import { field, type Slot, type SlotTable } from './slot-table.ts'
+import { type Slot, type SlotTable, slotField } from './slot-table.ts'
 
 const placesPerChunk = 65_536
 const firstPlaces = 256
@@ -30,13 +30,13 @@ export class TtlQueue {
 
   /** When a node expires; undefined if it has no deadline. */
   deadlineOf(slot: Slot): number | undefined {
-    const place = this.#slots.get(slot, field.ttlPosition)
+    const place = this.#slots.get(slot, slotField.ttlPosition)
     return place === 0 ? undefined : this.#deadlineAt(place)
   }
 
   /** Sets a node's deadline, or removes it if undefined. Call it also after the node's createdIndex has changed. */
   put(slot: Slot, deadlineMs: number | undefined): void {
-    let place = this.#slots.get(slot, field.ttlPosition)
+    let place = this.#slots.get(slot, slotField.ttlPosition)
     if (deadlineMs === undefined) {
       if (place !== 0) this.#remove(slot, place)
       return
@@ -51,7 +51,7 @@ export class TtlQueue {
   }
 
   #remove(slot: Slot, place: number): void {
-    this.#slots.set(slot, field.ttlPosition, 0)
+    this.#slots.set(slot, slotField.ttlPosition, 0)
     const last = this.#size
     this.#size--
     if (place === last) return
@@ -90,12 +90,12 @@ export class TtlQueue {
   }
 
   #createdOf(slot: Slot): number {
-    return (this.#slots.get(slot, field.indexHigh) >>> 16) * 2 ** 32 + this.#slots.get(slot, field.createdLow)
+    return (this.#slots.get(slot, slotField.indexHigh) >>> 16) * 2 ** 32 + this.#slots.get(slot, slotField.createdLow)
   }
 
   #depthOf(slot: Slot): number {
     let depth = 0
-    for (let at = slot; at !== 0; at = this.#slots.get(at, field.parent)) depth++
+    for (let at = slot; at !== 0; at = this.#slots.get(at, slotField.parent)) depth++
     return depth
   }
 
@@ -115,7 +115,7 @@ export class TtlQueue {
     depths[place & 0xffff] = depth
     nodes[place & 0xffff] = slot
     deadlines[place & 0xffff] = deadlineMs
-    this.#slots.set(slot, field.ttlPosition, place)
+    this.#slots.set(slot, slotField.ttlPosition, place)
   }
 
   #nodeAt(place: number): Slot {

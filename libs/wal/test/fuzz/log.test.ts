@@ -4,9 +4,9 @@ import { fuzz } from '@cluster/testing/support/fuzz'
 import { inspectLog } from '@cluster/wal'
 import { expect } from 'vitest'
 import { crc32 } from '../../src/crc32.ts'
-import { viewOf } from '../../src/payload.ts'
+import { toDataView } from '../../src/payload.ts'
 import { headerBytes, recordMagic } from '../../src/record.ts'
-import { seedOf } from '../../src/walk.ts'
+import { checksumSeedOf } from '../../src/walk.ts'
 import { contentOf, entries, logOf, open, putSnapshot, textOf } from '../history.ts'
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
@@ -36,8 +36,8 @@ const snapshotStart = latin1(disk.content(snapshotFile)).slice(0, 4)
 /** With checksums that fit, so that what they protect is read: a segment that a wrong program wrote. */
 function sealed(segment: Buffer): Buffer {
   const bytes = Buffer.from(segment)
-  const view = viewOf(bytes)
-  const seed = seedOf(bytes.toString('hex', headerBytes, headerBytes + 8))
+  const view = toDataView(bytes)
+  const seed = checksumSeedOf(bytes.toString('hex', headerBytes, headerBytes + 8))
   for (let at = bytes.indexOf(recordMagic); at >= 0; at = bytes.indexOf(recordMagic, at + 8)) {
     if (at % 8 !== 0 || at + headerBytes > bytes.length) continue
     const payloadAt = at + headerBytes
