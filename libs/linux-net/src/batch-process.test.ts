@@ -61,15 +61,7 @@ describe('a program in batch mode', () => {
       [3, 'RTNETLINK answers: No such device\n'],
     ])
     expect([...(await batch.run(['fail again'])).errors]).toEqual([[0, 'RTNETLINK answers: again\n']])
-    expect(await batch.run([])).toMatchObject({ kind: 'done', output: [] })
-  })
-  it('waits for what is printed by the lines that succeed', async () => {
-    const { batch } = open()
-    await using _ = batch
-    expect(await batch.run(['print [1]', 'fail unreachable', 'print [2]'], { outputs: true })).toMatchObject({
-      kind: 'done',
-      output: ['[1]', '[2]'],
-    })
+    expect(await batch.run([])).toMatchObject({ kind: 'done' })
   })
   it('knows the last words of one that ended, and starts it anew', async () => {
     const { batch } = open()

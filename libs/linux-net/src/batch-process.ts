@@ -5,26 +5,27 @@
  * stderr. Each run therefore ends with a marker line that always fails: when its number appears, all earlier lines are
  * done.
  */
+
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { programMissing } from './errors.ts'
-import { isMissing, type ProgramHost, startProgram, timeoutError, timeoutMsDefault } from './run-program.ts'
+import {
+  isExecFailure,
+  type ProgramHost,
+  spawnError,
+  startProgram,
+  timeoutError,
+  timeoutMsDefault,
+} from './run-program.ts'
 
 /** The result of one run. */
-export type BatchOutcome =
-  | {
-      readonly kind: 'done'
-      /** Error messages, by index of the line that failed. */
-      readonly errors: ReadonlyMap<number, string>
-      /** What was printed, one element per line of output. */
-      readonly output: readonly string[]
-    }
-  /** The program exited during the run, as `ip` does when it cannot change a neighbour. The failing line is unknown. */
-  | {
-      readonly kind: 'died'
-      readonly errors: ReadonlyMap<number, string>
-      /** The last stderr output, which had no line number. */
-      readonly stderrTail: string
-    }
+export type BatchOutcome = {
+  /** `died`: the program exited during the run, as `ip` does when it cannot change a neighbour. */
+  readonly kind: 'done' | 'died'
+  /** Error messages, by index of the line that failed. */
+  readonly errors: ReadonlyMap<number, string>
+  /** The last stderr output of a program that died. It has no line number, so the failing line is unknown. */
+  readonly stderrTail: string
+}
 
 /** Not a valid command of either program, so it always fails. */
 const marker = 'end-of-batch'
@@ -32,10 +33,8 @@ const marker = 'end-of-batch'
 type Run = {
   readonly firstLine: number
   readonly markerLine: number
-  readonly outputsExpected: boolean
   readonly errors: Map<number, string>
-  readonly output: string[]
-  marked: boolean
+
   readonly resolve: (outcome: BatchOutcome) => void
   readonly reject: (error: unknown) => void
 }
@@ -47,7 +46,6 @@ export class BatchProcess implements AsyncDisposable {
   #child: ChildProcessWithoutNullStreams | undefined
   #line = 0
   #errorText = ''
-  #partialOutput = ''
   #run: Run | undefined
 
   /** @param words the program and its options, without the batch options: `['ip', '-N', '-json']` */
@@ -58,10 +56,10 @@ export class BatchProcess implements AsyncDisposable {
 
   /**
    * Runs the lines in order.
-   * @param outputs whether each successful line prints one line; the run then waits for all of that output
+   *
    * @throws LinuxNetError `linux-net/program-missing`, `linux-net/timeout`
    */
-  async run(lines: readonly string[], { outputs = false } = {}): Promise<BatchOutcome> {
+  async run(lines: readonly string[]): Promise<BatchOutcome> {
     const child = this.#start()
     const ended = new AbortController()
     const timeoutMs = (this.#host.timeoutMs ?? timeoutMsDefault) + lines.length
@@ -72,18 +70,10 @@ export class BatchProcess implements AsyncDisposable {
     })
     try {
       return await new Promise<BatchOutcome>((resolve, reject) => {
-        this.#run = {
-          firstLine: this.#line + 1,
-          markerLine: this.#line + lines.length + 1,
-          outputsExpected: outputs,
-          errors: new Map(),
-          output: [],
-          marked: false,
-          resolve,
-          reject,
-        }
+        const firstLine = this.#line + 1
         this.#line += lines.length + 1
-        child.stdin.write(`${lines.join('\n')}${lines.length === 0 ? '' : '\n'}${marker}\n`)
+        this.#run = { firstLine, markerLine: this.#line, errors: new Map(), resolve, reject }
+        child.stdin.write(`${[...lines, marker].join('\n')}\n`)
       })
     } finally {
       ended.abort()
@@ -98,9 +88,7 @@ export class BatchProcess implements AsyncDisposable {
   start(): Promise<void> {
     const child = this.#start()
     if (child.pid !== undefined) return Promise.resolve()
-    return new Promise((_, reject) => {
-      child.once('error', (error) => reject(isMissing(error) ? programMissing(this.#words[0] ?? '', error) : error))
-    })
+    return new Promise((_, reject) => child.once('error', (error) => reject(spawnError(this.#words, error))))
   }
 
   /** Starts the program, if it does not run; the next run reports what goes wrong. */
@@ -132,23 +120,15 @@ export class BatchProcess implements AsyncDisposable {
     const child = startProgram([...this.#words, '-force', '-batch', '-'], this.#host)
     this.#child = child
     const isCurrent = (): boolean => this.#child === child
-    child.stdin.on('error', () => undefined)
-    child.stdout.setEncoding('utf8').on('data', (chunk: string) => isCurrent() && this.#onOutput(chunk))
+    child.stdout.resume()
     child.stderr.setEncoding('utf8').on('data', (chunk: string) => isCurrent() && this.#onStderr(chunk))
     child.once('error', (error) => {
-      if (isCurrent()) this.#fail(isMissing(error) ? programMissing(this.#words[0] ?? '', error) : error)
+      if (!isCurrent()) return
+      this.#run?.reject(spawnError(this.#words, error))
+      this.#forget()
     })
-    child.once('close', () => {
-      if (isCurrent()) this.#onDeath()
-    })
+    child.once('close', () => isCurrent() && this.#onDeath())
     return child
-  }
-
-  #onOutput(chunk: string): void {
-    const lines = (this.#partialOutput + chunk).split('\n')
-    this.#partialOutput = lines.pop() ?? ''
-    this.#run?.output.push(...lines.filter((line) => line !== ''))
-    this.#settle()
   }
 
   #onStderr(chunk: string): void {
@@ -161,34 +141,19 @@ export class BatchProcess implements AsyncDisposable {
       const run = this.#run
       if (run === undefined) continue
       const line = Number(end[1])
-      if (line === run.markerLine) run.marked = true
-      else run.errors.set(line - run.firstLine, text)
-      this.#settle()
+      if (line === run.markerLine) {
+        this.#run = undefined
+        run.resolve({ kind: 'done', errors: run.errors, stderrTail: '' })
+      } else run.errors.set(line - run.firstLine, text)
     }
-  }
-
-  #settle(): void {
-    const run = this.#run
-    if (run === undefined || !run.marked) return
-    const expected = run.outputsExpected ? run.markerLine - run.firstLine - run.errors.size : 0
-    if (run.output.length < expected) return
-    this.#run = undefined
-    run.resolve({ kind: 'done', errors: run.errors, output: run.output })
   }
 
   #onDeath(): void {
     const [run, stderrTail] = [this.#run, this.#errorText.trim()]
     this.#forget()
     if (run === undefined) return
-    const missing = /^exec of ".*" failed: No such file/m.test(stderrTail)
-    if (missing) run.reject(programMissing(this.#words[0] ?? ''))
+    if (isExecFailure(stderrTail)) run.reject(programMissing(this.#words[0] ?? ''))
     else run.resolve({ kind: 'died', errors: run.errors, stderrTail })
-  }
-
-  #fail(error: unknown): void {
-    const run = this.#run
-    this.#forget()
-    run?.reject(error)
   }
 
   #forget(): void {
@@ -196,6 +161,5 @@ export class BatchProcess implements AsyncDisposable {
     this.#run = undefined
     this.#line = 0
     this.#errorText = ''
-    this.#partialOutput = ''
   }
 }

@@ -1,8 +1,9 @@
 /** Applies commands in order through the `ip` and `bridge` batch processes, and maps each failure to its command. */
+
 import { BatchProcess } from './batch-process.ts'
 import { failureOf } from './errors.ts'
 import type { ProgramHost } from './run-program.ts'
-import { batchLine, type NetworkCommand, programOf } from './state/command.ts'
+import { batchLine, deviceOf, type NetworkCommand, programOf } from './state/command.ts'
 import type { Failure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
@@ -45,10 +46,7 @@ export class Batches implements AsyncDisposable {
   #lineOf(command: NetworkCommand): string {
     const line = batchLine(command)
     if (!line.includes('#')) return line
-    return line
-      .split(' ')
-      .map((word) => this.#numbered.get(word) ?? word)
-      .join(' ')
+    return line.replace(/[^ ]+/g, (word) => this.#numbered.get(word) ?? word)
   }
 
   /** Whether the processes may have cached the index of this device. */
@@ -122,12 +120,9 @@ export class Batches implements AsyncDisposable {
   async #runOneByOne(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
     const failures: Failure[] = []
     let rest = commands
-    while (rest.length > 0) {
-      const [first] = rest
-      if (first === undefined) break
-      const outcome = await this.#programs[programOf(first)].run(
-        rest.flatMap((command) => [this.#lineOf(command), 'done']),
-      )
+    for (let [first] = rest; first !== undefined; [first] = rest) {
+      const lines = rest.flatMap((command) => [this.#lineOf(command), 'done'])
+      const outcome = await this.#programs[programOf(first)].run(lines)
       const doneCount = outcome.kind === 'done' ? rest.length : countMarks(outcome.errors, rest.length)
       for (const [at, command] of rest.slice(0, doneCount).entries()) {
         const errorText = outcome.errors.get(2 * at)
@@ -208,27 +203,3 @@ function runsOf(commands: readonly NetworkCommand[]): readonly Run[] {
 }
 
 const makesOrDeletesDevice = ({ kind }: NetworkCommand): boolean => kind === 'add-link' || kind === 'delete-link'
-
-function deviceOf(command: NetworkCommand): string | undefined {
-  switch (command.kind) {
-    case 'add-link':
-      return command.link.name
-    case 'delete-link':
-    case 'set-link':
-      return command.device
-    case 'add-address':
-    case 'delete-address':
-      return command.address.device
-    case 'replace-route':
-    case 'delete-route':
-      return command.route.device
-    case 'replace-neighbour':
-    case 'delete-neighbour':
-      return command.neighbour.device
-    case 'replace-forwarding-entry':
-    case 'delete-forwarding-entry':
-      return command.entry.device
-    default:
-      return command satisfies never
-  }
-}

@@ -1,8 +1,8 @@
 /** Finds this machine's external interface, retrying until a timeout. */
-import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
+
+import { type Logger, silentLogger } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
-import { observeNetwork } from './observe.ts'
-import { RouteLookups } from './route-lookups.ts'
+import { lookUpRoute, observeNetwork } from './observe.ts'
 import type { ProgramHost } from './run-program.ts'
 import { chooseExternalInterface, type ExternalInterface, type InterfaceOptions } from './state/external-interface.ts'
 import type { RouteLookup } from './state/kernel.ts'
@@ -28,13 +28,13 @@ const pauseMs = 1000
 export async function findExternalInterface(options: FindInterfaceOptions): Promise<ExternalInterface> {
   const { clock, waitMs = 0, signal, log = silentLogger, canReach = [], family = 'ipv4' } = options
   const deadlineMs = clock.monotonicMs() + waitMs
-  await using lookups = new RouteLookups(options)
+
   for (let look = 1; ; look += 1) {
     signal?.throwIfAborted()
     const state = await observeNetwork(options, { ipv6: family !== 'ipv4', forwarding: false, signal })
-    lookups.forget()
+
     const ways = new Map<string, RouteLookup | undefined>()
-    for (const address of canReach) ways.set(address, await routeTo(lookups, address))
+    for (const address of canReach) ways.set(address, await lookUpRoute(options, address))
     const chosen = chooseExternalInterface(options, state, ways)
     if (chosen.ok) {
       for (const warning of chosen.value.warnings) log.warn('several interfaces match', { warning })
@@ -49,15 +49,5 @@ export async function findExternalInterface(options: FindInterfaceOptions): Prom
     }
     if (look === 1) log.info('waiting for an interface', { reason: message, waitMs })
     await clock.sleep(pauseMs, signal)
-  }
-}
-
-/** An invalid address counts as unreachable, and is reported with the other failed attempts. */
-async function routeTo(lookups: RouteLookups, address: string): Promise<RouteLookup | undefined> {
-  try {
-    return await lookups.find(address)
-  } catch (error) {
-    if (isClusterError(error, 'linux-net/observation')) return undefined
-    throw error
   }
 }

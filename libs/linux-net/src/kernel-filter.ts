@@ -2,9 +2,10 @@
  * Implements `KernelFilter`: detects nftables or iptables, reads the overlay's rules, and corrects them in one
  * transaction.
  */
+
 import { isClusterError } from '@cluster/prelude'
 import { LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
-import { type ProgramHost, runProgram } from './run-program.ts'
+import { type ProgramHost, type RunOptions, runProgram } from './run-program.ts'
 import {
   type FilterMode,
   filterNames,
@@ -16,12 +17,8 @@ import {
 } from './state/filter.ts'
 import type { KernelFilter } from './state/kernel.ts'
 
-/** The filter of this machine. */
-export function openFilter(host: ProgramHost & { readonly filterMode?: FilterMode }): KernelFilter {
-  return new SystemFilter(host)
-}
-
-class SystemFilter implements KernelFilter {
+/** The packet filter of this machine. */
+export class SystemFilter implements KernelFilter {
   readonly #host: ProgramHost
   #mode: FilterMode | undefined
   #detection: Promise<FilterMode> | undefined
@@ -46,10 +43,7 @@ class SystemFilter implements KernelFilter {
 
   async observe(network: string, signal?: AbortSignal): Promise<ObservedFilter> {
     const mode = await this.mode(signal)
-    return {
-      mode,
-      lines: mode === 'nft' ? await this.#nftLines(network, signal) : await this.#iptablesLines(network, signal),
-    }
+    return { mode, lines: await this.#lines(mode, network, signal) }
   }
 
   async sync(filter: OverlayFilter, signal?: AbortSignal): Promise<readonly string[]> {
@@ -62,7 +56,7 @@ class SystemFilter implements KernelFilter {
     const { differences, script } = filterPlan(filter, observed)
     if (differences.length === 0 || this.#printed.get(script)?.join('\n') === observed.lines.join('\n')) return []
     await this.#load(mode, filter.network, script, signal)
-    if (mode === 'nft') this.#printed.set(script, await this.#nftLines(filter.network, signal))
+    if (mode === 'nft') this.#printed.set(script, await this.#lines(mode, filter.network, signal))
     return differences
   }
 
@@ -72,36 +66,29 @@ class SystemFilter implements KernelFilter {
   }
 
   async #removeFrom(mode: FilterMode, network: string, signal: AbortSignal | undefined): Promise<void> {
-    const listing = mode === 'nft' ? this.#nftLines(network, signal) : this.#iptablesLines(network, signal)
-    const lines = await (mode === this.#mode ? unlessMissing(listing) : ifUsable(listing))
+    const lines = await unless(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
     if (lines === undefined || lines.length === 0) return
     const nothing = { network, subnet: network, masquerade: false, forward: false }
     await this.#load(mode, network, filterPlan(nothing, { mode, lines }).script, signal)
   }
 
   async #detect(signal: AbortSignal | undefined): Promise<FilterMode> {
-    const saved = await ifUsable(this.#save('ip', signal))
+    const saved = await unless(unusable, this.#save('ip', signal))
     if (saved !== undefined && usesIptables(saved)) return 'iptables'
-    if ((await ifUsable(this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
+    if ((await unless(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
     if (saved !== undefined) return 'iptables'
     throw new LinuxNetError('linux-net/program-missing', 'neither nft nor iptables is there and works', {
       hint: 'install the package nftables, or run without --ip-masq and forward rules',
     })
   }
 
-  async #nftLines(network: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
+  async #lines(mode: FilterMode, network: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
     const { family, table } = filterNames(network)
+    if (mode === 'iptables') return iptablesLinesOf(await this.#save(family, signal), network)
     const { status, stdout, stderr } = await runProgram(['nft', 'list', 'table', family, table], this.#host, { signal })
     if (status !== 0 && /no such file or directory/i.test(stderr)) return []
     if (status !== 0) throw filterError('nft list table', stderr)
-    return stdout
-      .split('\n')
-      .map((line) => line.trim())
-      .filter((line) => line !== '')
-  }
-
-  async #iptablesLines(network: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
-    return iptablesLinesOf(await this.#save(filterNames(network).family, signal), network)
+    return stdout.split('\n').flatMap((line) => line.trim() || [])
   }
 
   /** The save program reads the tables that exist; `iptables -S` would make them. */
@@ -115,25 +102,19 @@ class SystemFilter implements KernelFilter {
     await this.#run(words, { input: script, signal })
   }
 
-  async #run(
-    words: readonly string[],
-    options: { readonly input?: string; readonly signal: AbortSignal | undefined },
-  ): Promise<string> {
+  async #run(words: readonly string[], options: RunOptions): Promise<string> {
     const { status, stdout, stderr } = await runProgram(words, this.#host, options)
     if (status !== 0) throw filterError(words.join(' '), stderr)
     return stdout
   }
 }
 
-/** The result, or `undefined` if the filter's program is not installed. */
-const unlessMissing = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
-  unless(answer, ['linux-net/program-missing'])
+const missing: readonly LinuxNetErrorCode[] = ['linux-net/program-missing']
+/** The filter's program is not installed, or the kernel lacks support. */
+const unusable: readonly LinuxNetErrorCode[] = [...missing, 'linux-net/filter']
 
-/** The result, or `undefined` if the filter's program is not installed or the kernel lacks support. */
-const ifUsable = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
-  unless(answer, ['linux-net/program-missing', 'linux-net/filter'])
-
-async function unless<Value>(answer: Promise<Value>, codes: readonly LinuxNetErrorCode[]): Promise<Value | undefined> {
+/** The result, or `undefined` for an error with one of the codes. */
+async function unless<Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>): Promise<Value | undefined> {
   try {
     return await answer
   } catch (error) {

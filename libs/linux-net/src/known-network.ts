@@ -1,10 +1,11 @@
 /** The kernel port's cached state: the last observation plus its own commands since then. */
+
 import type { MonitorEvent } from './monitor-line.ts'
 import type { NetworkCommand } from './state/command.ts'
 import { ModelNetwork } from './state/model-network.ts'
 import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
-import { containsPrefix, type Prefix, parsePrefix } from './state/prefix.ts'
+import { isInsideAny, type Prefix, parsePrefixes } from './state/prefix.ts'
 
 /** Tracks the cached state, and decides whether a monitor event is an outside change. */
 export class KnownNetwork {
@@ -15,7 +16,7 @@ export class KnownNetwork {
 
   constructor(state: NetworkState, { networks, devices, underlay }: Ownership) {
     this.#model = new ModelNetwork(state)
-    this.#networks = networks.flatMap((network) => parsePrefix(network) ?? [])
+    this.#networks = parsePrefixes(networks)
     this.#ours = new Set(devices.map(({ name }) => name))
     this.#underlay = underlay
   }
@@ -38,10 +39,12 @@ export class KnownNetwork {
       case 'link':
         return this.#ours.has(event.device) || event.device === this.#underlay
       case 'address':
-        return this.#ours.has(event.device) || event.device === this.#underlay || this.#inside(event.address)
+        return (
+          this.#ours.has(event.device) || event.device === this.#underlay || isInsideAny(this.#networks, event.address)
+        )
       case 'route':
         // fe80::/64 and the like come and go with each device
-        if (this.#inside(event.destination)) return true
+        if (isInsideAny(this.#networks, event.destination)) return true
         return event.protocol !== 'kernel' && event.device !== undefined && this.#ours.has(event.device)
       case 'neighbour':
       case 'forwarding':
@@ -82,10 +85,5 @@ export class KnownNetwork {
       default:
         return event satisfies never
     }
-  }
-
-  #inside(text: string): boolean {
-    const prefix = parsePrefix(text)
-    return prefix !== undefined && this.#networks.some((network) => containsPrefix(network, prefix))
   }
 }

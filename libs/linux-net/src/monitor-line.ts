@@ -44,14 +44,11 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
     return { kind: 'address', gone, device, address: local.includes('/') ? local : normaliseDestination(local, 4) }
   }
   const words = text.split(/\s+/)
-  const after = (word: string): string | undefined => {
-    const at = words.indexOf(word)
-    return at < 0 ? undefined : words[at + 1]
-  }
-  const [first = ''] = words
-  if (isNeighbour(words)) return neighbourOf(gone, first, words, after)
+  const after = (word: string): string | undefined => wordAfter(words, word)
+  const [first = '', second = ''] = words
+  if (neighbourState.test(words.at(-1) ?? '')) return neighbourOf(gone, words)
   if (after('table') !== undefined && after('table') !== 'main' && after('table') !== '254') return undefined
-  const [, second = ''] = words
+
   // blackhole, unreachable … of the main table, as numbers with -N: the destination is the second word
   if (isDestination(second) && /^([a-z]+|\d+)$/.test(first)) {
     return { kind: 'route', gone, destination: normaliseDestination(second, familyOf(text)), protocol: 'unknown' }
@@ -59,39 +56,19 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   if (!isDestination(first)) return undefined
   const via = after('via')
   const [gateway, device] = [via === 'inet6' || via === 'inet' ? after(via) : via, after('dev')]
-  return {
-    kind: 'route',
-    gone,
-    destination: normaliseDestination(first, familyOf(text)),
-    gateway,
-    device,
-    protocol: protocolName(after('proto') ?? 'boot'),
-  }
+  const destination = normaliseDestination(first, familyOf(text))
+  return { kind: 'route', gone, destination, gateway, device, protocol: protocolName(after('proto') ?? 'boot') }
 }
 
 const isDestination = (word: string): boolean => /^(default|[0-9a-f:.]+(\/\d+)?)$/.test(word)
 
-const neighbourStates: ReadonlySet<string> = new Set([
-  'PERMANENT',
-  'NOARP',
-  'REACHABLE',
-  'STALE',
-  'DELAY',
-  'PROBE',
-  'INCOMPLETE',
-  'FAILED',
-  'NONE',
-])
+const neighbourState = /^(PERMANENT|NOARP|REACHABLE|STALE|DELAY|PROBE|INCOMPLETE|FAILED|NONE)$/
 
-const isNeighbour = (words: readonly string[]): boolean => neighbourStates.has(words.at(-1) ?? '')
+const wordAfter = (words: readonly string[], word: string): string | undefined =>
+  words.includes(word) ? words[words.indexOf(word) + 1] : undefined
 
-function neighbourOf(
-  gone: boolean,
-  ip: string,
-  words: readonly string[],
-  after: (word: string) => string | undefined,
-): MonitorEvent | undefined {
-  const [device, mac] = [after('dev'), after('lladdr')]
+function neighbourOf(gone: boolean, words: readonly string[]): MonitorEvent | undefined {
+  const [ip = '', device, mac] = [words[0], wordAfter(words, 'dev'), wordAfter(words, 'lladdr')]
   if (device === undefined) return undefined
   const permanent = words.includes('PERMANENT')
   // A vxlan FDB entry is printed like a neighbour: the remote address first, with NOARP and PERMANENT.

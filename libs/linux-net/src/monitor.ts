@@ -1,7 +1,7 @@
 /** A long-lived `ip monitor`: one line for each change of the machine's network. Starts again when it ends. */
+
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import { programMissing } from './errors.ts'
-import { isMissing, type ProgramHost, startProgram } from './run-program.ts'
+import { type ProgramHost, spawnError, startProgram } from './run-program.ts'
 
 /** Receives lines, and the moments after which lines may be missing. */
 export type MonitorListener = {
@@ -25,7 +25,7 @@ export function startMonitor(host: ProgramHost, listener: MonitorListener): Asyn
     const one = startProgram(['ip', '-N', '-o', 'monitor', 'link', 'address', 'route', 'neigh'], host)
     child = one
     let partial = ''
-    one.stdin.on('error', () => undefined)
+
     one.stdout.setEncoding('utf8').on('data', (chunk: string) => {
       const lines = (partial + chunk).split('\n')
       partial = lines.pop() ?? ''
@@ -35,7 +35,7 @@ export function startMonitor(host: ProgramHost, listener: MonitorListener): Asyn
     one.stderr.setEncoding('utf8').on('data', (chunk: string) => listener.onGap(chunk.trim()))
     await new Promise<void>((resolve, reject) => {
       one.once('spawn', () => listener.onGap('the watch on the kernel starts'))
-      one.once('error', (error) => reject(isMissing(error) ? programMissing('ip', error) : error))
+      one.once('error', (error) => reject(spawnError(['ip'], error)))
       one.once('close', () => resolve())
     })
   }

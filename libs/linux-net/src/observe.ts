@@ -1,8 +1,11 @@
 /** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
+
 import { LinuxNetError, permissionHint } from './errors.ts'
-import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteShow } from './parse-ip.ts'
-import { type ProgramHost, runProgram } from './run-program.ts'
+import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
+import { type ProgramHost, type RunOptions, runProgram } from './run-program.ts'
+import type { RouteLookup } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
+import { isAddress } from './state/prefix.ts'
 
 export type ObserveOptions = {
   /** Routes of IPv6, too. */
@@ -39,11 +42,14 @@ export async function observeNetwork(
   }
 }
 
-async function look(
-  words: readonly string[],
-  host: ProgramHost,
-  options: { readonly input?: string; readonly signal?: AbortSignal | undefined },
-): Promise<string> {
+/** The result of `ip route get`; `undefined` if there is no route, or the text is not an address. */
+export async function lookUpRoute(host: ProgramHost, address: string): Promise<RouteLookup | undefined> {
+  if (!isAddress(address)) return undefined
+  const { status, stdout } = await runProgram(['ip', '-N', '-json', 'route', 'get', address], host)
+  return status === 0 ? parseRouteGet(stdout) : undefined
+}
+
+async function look(words: readonly string[], host: ProgramHost, options: RunOptions): Promise<string> {
   const { status, stdout, stderr } = await runProgram(words, host, options)
   if (status === 0) return stdout
   const denied = /operation not permitted|permission denied/i.test(stderr)

@@ -1,16 +1,16 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
+
 import { Batches } from './batches.ts'
-import { openFilter } from './kernel-filter.ts'
+import { SystemFilter } from './kernel-filter.ts'
 import { KnownNetwork } from './known-network.ts'
 import { startMonitor } from './monitor.ts'
 import { parseMonitorLine } from './monitor-line.ts'
 import { observeNetwork } from './observe.ts'
-import { RouteLookups } from './route-lookups.ts'
 import type { ProgramHost } from './run-program.ts'
 import type { NetworkCommand } from './state/command.ts'
 import { removal } from './state/diff.ts'
 import type { FilterMode } from './state/filter.ts'
-import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops, RouteLookup } from './state/kernel.ts'
+import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
 import { PendingChange } from './state/pending-change.ts'
@@ -45,7 +45,6 @@ class SystemKernel implements Kernel {
   readonly filter: KernelFilter
   readonly #host: ProgramHost
   readonly #batches: Batches
-  readonly #lookups: RouteLookups
   readonly #listeners = new Set<PendingChange>()
   /** The tail of the queue that serialises `observe` and `apply`. */
   #turn: Promise<unknown> = Promise.resolve()
@@ -61,8 +60,8 @@ class SystemKernel implements Kernel {
   constructor(options: KernelOptions, batches: Batches) {
     this.#host = options
     this.#batches = batches
-    this.#lookups = new RouteLookups(options)
-    this.filter = openFilter(options)
+
+    this.filter = new SystemFilter(options)
   }
 
   observe(ownership: Ownership, signal?: AbortSignal): Promise<NetworkState> {
@@ -93,9 +92,12 @@ class SystemKernel implements Kernel {
       if (this.#devicesChanged) {
         this.#devicesChanged = false
         this.#batches.forgetDevices()
-        await this.#lookups.forgetDevices()
       }
-      const failures = await this.#applyAll(commands)
+      const failures = await this.#batches.apply(commands).catch((error: unknown) => {
+        // It is unknown which commands were applied.
+        this.#known = undefined
+        throw error
+      })
       const failed = new Set(failures.map(({ command }) => command))
       for (const command of commands) {
         if (!failed.has(command)) this.#known?.follow(command)
@@ -105,16 +107,6 @@ class SystemKernel implements Kernel {
       if (!certain) this.#known = undefined
       return failures
     })
-  }
-
-  async #applyAll(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
-    try {
-      return await this.#batches.apply(commands)
-    } catch (error) {
-      // It is unknown which commands were applied.
-      this.#known = undefined
-      throw error
-    }
   }
 
   async *changes(signal: AbortSignal): AsyncGenerator<KernelChange, void, undefined> {
@@ -140,13 +132,6 @@ class SystemKernel implements Kernel {
     }
   }
 
-  routeTo(address: string, signal?: AbortSignal): Promise<RouteLookup | undefined> {
-    signal?.throwIfAborted()
-    // Without the monitor, nothing would invalidate cached lookups.
-    if (this.#monitor === undefined) this.#lookups.forget()
-    return this.#lookups.find(address)
-  }
-
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined> {
     return watchDrops(this.#host, signal)
   }
@@ -162,7 +147,7 @@ class SystemKernel implements Kernel {
     await this.#turn
     await Promise.all([
       this.#batches[Symbol.asyncDispose](),
-      this.#lookups[Symbol.asyncDispose](),
+
       this.#monitor?.[Symbol.asyncDispose](),
     ])
   }
@@ -196,10 +181,7 @@ class SystemKernel implements Kernel {
     const event = parseMonitorLine(line)
     if (event === undefined || this.#known?.isOutsideChange(event) === false) return
     if (event.kind === 'link' && this.#isRemembered(event)) this.#devicesChanged = true
-    const leadsElsewhere = event.kind === 'link' || event.kind === 'address' || event.kind === 'route'
-    const answersMatter = leadsElsewhere && this.#lookups.inUse
-    if (leadsElsewhere) this.#lookups.forget()
-    if (answersMatter || this.#before?.concerns(event) === true) this.#tell({ kind: event.kind, text: line.trim() })
+    if (this.#before?.concerns(event) === true) this.#tell({ kind: event.kind, text: line.trim() })
   }
 
   /**
@@ -208,7 +190,7 @@ class SystemKernel implements Kernel {
    */
   #isRemembered({ device, index }: { readonly device: string; readonly index: number }): boolean {
     const before = this.#before?.state().links.find((link) => link.index === index)?.name
-    return this.#lookups.isStarted || this.#batches.hasNamed(device) || this.#batches.hasNamed(before ?? device)
+    return this.#batches.hasNamed(device) || this.#batches.hasNamed(before ?? device)
   }
 
   #tell(change: KernelChange): void {

@@ -2,113 +2,113 @@
  * Parses the output of `ip -N -json` and `bridge -json`, as of iproute2 6.1. Unused fields are ignored. Unexpected
  * output is an error, because acting on a partial state is unsafe.
  */
+import * as v from 'valibot'
 import { LinuxNetError } from './errors.ts'
 import type { RouteLookup } from './state/kernel.ts'
-import type { Address, ForwardingEntry, Link, Neighbour, Route, VxlanOptions } from './state/network-state.ts'
+import type { ForwardingEntry, Link, Neighbour, NetworkState, Route, VxlanOptions } from './state/network-state.ts'
 import { normaliseDestination } from './state/prefix.ts'
 
-type Fields = Readonly<Record<string, unknown>>
+/** `ip` prints some fields as text or as a number, depending on the device type. A field of another type is absent. */
+const text = v.fallback(v.optional(v.string()), undefined)
+const number = v.optional(v.number())
+const flags = v.optional(v.array(v.string()), [])
+
+const vxlanSchema = v.object({
+  id: v.optional(v.number(), 0),
+  port: v.optional(v.number(), 0),
+  learning: v.optional(v.boolean(), true),
+  gbp: v.optional(v.boolean(), false),
+  ...v.entriesFromList(['link', 'local', 'local6', 'group', 'group6', 'remote', 'remote6'], text),
+})
+
+const linkSchema = v.object({
+  ifname: v.string(),
+  ifindex: v.number(),
+  mtu: v.number(),
+  flags,
+  ...v.entriesFromList(['address', 'master', 'ifalias'], text),
+  linkinfo: v.optional(v.object({ info_kind: text, info_data: v.optional(v.unknown()) }), {}),
+  addr_info: v.optional(v.array(v.object({ local: text, prefixlen: number, scope: text })), []),
+})
+
+const routeSchema = v.object({
+  dst: v.string(),
+  metric: number,
+  flags,
+  ...v.entriesFromList(['gateway', 'dev', 'prefsrc', 'protocol', 'scope', 'type'], text),
+  /** A next hop of the other address family. */
+  via: v.optional(v.object({ host: text })),
+})
+
+const neighbourSchema = v.object(v.entriesFromList(['dst', 'lladdr', 'dev'], text))
+const forwardingSchema = v.object(v.entriesFromList(['ifname', 'mac', 'dst'], text))
 
 /** Links and their addresses, from `ip -N -d -json address show`. */
-export function parseAddressShow(text: string): {
-  readonly links: readonly Link[]
-  readonly addresses: readonly Address[]
-} {
-  const rows = parseRows('ip address show', text)
-  return { links: rows.map(linkOf), addresses: rows.flatMap(addressesOf) }
+export function parseAddressShow(output: string): Pick<NetworkState, 'links' | 'addresses'> {
+  const rows = parseRows('ip address show', linkSchema, output)
+  const addresses = rows.flatMap(({ ifname: device, addr_info }) =>
+    addr_info.flatMap(({ local, prefixlen, scope }) =>
+      local === undefined || prefixlen === undefined
+        ? []
+        : [{ device, address: `${local}/${prefixlen}`, scope: scopeOf(scope) }],
+    ),
+  )
+  return { links: rows.map(linkOf), addresses }
 }
 
 /** Routes, from `ip -N -json route show`. */
-export const parseRouteShow = (text: string, family: 4 | 6): readonly Route[] =>
-  parseRows('ip route show', text).map((row) => routeOf(row, family))
+export const parseRouteShow = (output: string, family: 4 | 6): readonly Route[] =>
+  parseRows('ip route show', routeSchema, output).map(({ type, ...row }) => ({
+    destination: normaliseDestination(row.dst, family),
+    gateway: row.gateway ?? row.via?.host,
+    device: row.dev,
+    ...(row.flags.includes('onlink') ? { onlink: true } : {}),
+    source: row.prefsrc,
+    protocol: protocolName(row.protocol ?? 'boot'),
+    metric: row.metric,
+    scope: scopeOf(row.scope),
+    type: type === undefined || type === 'unicast' || type === '1' ? undefined : (types[type] ?? type),
+  }))
 
 /** Permanent neighbours, from `ip -N -json neighbour show nud permanent`. */
-export const parseNeighbourShow = (text: string): readonly Neighbour[] =>
-  parseRows('ip neighbour show', text).flatMap((row) => {
-    const [ip, mac, device] = [textIn(row, 'dst'), textIn(row, 'lladdr'), textIn(row, 'dev')]
-    return ip === undefined || mac === undefined || device === undefined ? [] : [{ device, ip, mac }]
-  })
+export const parseNeighbourShow = (output: string): readonly Neighbour[] =>
+  parseRows('ip neighbour show', neighbourSchema, output).flatMap(({ dst: ip, lladdr: mac, dev: device }) =>
+    ip === undefined || mac === undefined || device === undefined ? [] : [{ device, ip, mac }],
+  )
 
 /** Entries with a remote, from `bridge -json fdb show`: those of vxlan devices. */
-export const parseForwardingShow = (text: string): readonly ForwardingEntry[] =>
-  parseRows('bridge fdb show', text).flatMap((row) => {
-    const [device, mac, remote] = [textIn(row, 'ifname'), textIn(row, 'mac'), textIn(row, 'dst')]
-    return device === undefined || mac === undefined || remote === undefined ? [] : [{ device, mac, remote }]
-  })
+export const parseForwardingShow = (output: string): readonly ForwardingEntry[] =>
+  parseRows('bridge fdb show', forwardingSchema, output).flatMap(({ ifname: device, mac, dst: remote }) =>
+    device === undefined || mac === undefined || remote === undefined ? [] : [{ device, mac, remote }],
+  )
 
 /** The one answer of `ip -N -json route get`. */
-export function parseRouteGet(text: string): RouteLookup | undefined {
-  const [row] = parseRows('ip route get', text)
-  const device = row && textIn(row, 'dev')
-  if (row === undefined || device === undefined) return undefined
-  const [gateway, source] = [gatewayOf(row), textIn(row, 'prefsrc')]
-  return { device, gateway, source }
+export function parseRouteGet(output: string): RouteLookup | undefined {
+  const [row] = parseRows('ip route get', routeSchema, output)
+  return row?.dev === undefined
+    ? undefined
+    : { device: row.dev, gateway: row.gateway ?? row.via?.host, source: row.prefsrc }
 }
 
-function linkOf(row: Fields): Link {
-  const flags = Array.isArray(row['flags']) ? row['flags'] : []
-  const info = fieldsIn(row, 'linkinfo')
-  const kind = (info && textIn(info, 'info_kind')) ?? ''
-  const [mac, master, alias] = [textIn(row, 'address'), textIn(row, 'master'), textIn(row, 'ifalias')]
+function linkOf({ linkinfo, flags, ...row }: v.InferOutput<typeof linkSchema>): Link {
   return {
-    name: required(row, 'ifname', textIn),
-    index: required(row, 'ifindex', numberIn),
-    kind,
-    mtu: required(row, 'mtu', numberIn),
+    name: row.ifname,
+    index: row.ifindex,
+    kind: linkinfo.info_kind ?? '',
+    mtu: row.mtu,
     up: flags.includes('UP'),
-    mac,
-    ...(kind === 'vxlan' ? { vxlan: vxlanOf((info && fieldsIn(info, 'info_data')) ?? {}) } : {}),
-    master,
-    alias,
+    mac: row.address,
+    ...(linkinfo.info_kind === 'vxlan' ? { vxlan: vxlanOf(linkinfo.info_data) } : {}),
+    master: row.master,
+    alias: row.ifalias,
     ...(flags.includes('LOOPBACK') ? { loopback: true } : {}),
   }
 }
 
-function vxlanOf(data: Fields): VxlanOptions {
-  const [underlay, local] = [textIn(data, 'link'), textIn(data, 'local') ?? textIn(data, 'local6')]
-  const group = textIn(data, 'group') ?? textIn(data, 'group6') ?? textIn(data, 'remote') ?? textIn(data, 'remote6')
-  return {
-    vni: numberIn(data, 'id') ?? 0,
-    underlay,
-    local,
-    port: numberIn(data, 'port') ?? 0,
-    learning: data['learning'] !== false,
-    gbp: data['gbp'] === true,
-    group,
-  }
-}
-
-function addressesOf(row: Fields): readonly Address[] {
-  const device = required(row, 'ifname', textIn)
-  const rows: readonly unknown[] = Array.isArray(row['addr_info']) ? row['addr_info'] : []
-  return rows.filter(isFields).flatMap((info) => {
-    const [local, length, scope] = [textIn(info, 'local'), numberIn(info, 'prefixlen'), scopeOf(info)]
-    if (local === undefined || length === undefined) return []
-    return [{ device, address: `${local}/${length}`, scope }]
-  })
-}
-
-function routeOf(row: Fields, family: 4 | 6): Route {
-  const [gateway, device, source] = [gatewayOf(row), textIn(row, 'dev'), textIn(row, 'prefsrc')]
-  const [metric, scope, type] = [numberIn(row, 'metric'), scopeOf(row), typeOf(row)]
-  const onlink = Array.isArray(row['flags']) && row['flags'].includes('onlink')
-  return {
-    destination: normaliseDestination(required(row, 'dst', textIn), family),
-    gateway,
-    device,
-    ...(onlink ? { onlink } : {}),
-    source,
-    protocol: protocolName(textIn(row, 'protocol') ?? 'boot'),
-    metric,
-    scope,
-    type,
-  }
-}
-
-/** A next hop of the other address family is printed under `via`. */
-function gatewayOf(row: Fields): string | undefined {
-  const via = fieldsIn(row, 'via')
-  return textIn(row, 'gateway') ?? (via && textIn(via, 'host'))
+function vxlanOf(data: unknown): VxlanOptions {
+  const { id, link, port, learning, gbp, ...row } = parseRow(vxlanSchema, data ?? {})
+  const group = row.group ?? row.group6 ?? row.remote ?? row.remote6
+  return { vni: id, underlay: link, local: row.local ?? row.local6, port, learning, gbp, group }
 }
 
 // The numbers of linux/rtnetlink.h. `-N` makes `ip` print numbers, so local protocol names cannot interfere.
@@ -136,17 +136,10 @@ const types: Readonly<Record<string, string>> = {
 /** The name of a route's protocol; a number that has none stays. */
 export const protocolName = (text: string): string => protocols[text] ?? text
 
-function scopeOf(row: Fields): string | undefined {
-  const text = textIn(row, 'scope')
-  return text === undefined || text === 'global' || text === '0' ? undefined : (scopes[text] ?? text)
-}
+const scopeOf = (scope = 'global'): string | undefined =>
+  scope === 'global' || scope === '0' ? undefined : (scopes[scope] ?? scope)
 
-function typeOf(row: Fields): string | undefined {
-  const text = textIn(row, 'type')
-  return text === undefined || text === 'unicast' || text === '1' ? undefined : (types[text] ?? text)
-}
-
-function parseRows(what: string, text: string): readonly Fields[] {
+function parseRows<Row>(what: string, schema: v.GenericSchema<unknown, Row>, text: string): readonly Row[] {
   let value: unknown
   try {
     // Some commands print nothing instead of an empty array.
@@ -156,7 +149,7 @@ function parseRows(what: string, text: string): readonly Fields[] {
   }
   if (!Array.isArray(value)) throw notUnderstood(what, text)
   // `ip` prints an empty object for a row that its filter removed.
-  return value.filter(isFields).filter((row) => Object.keys(row).length > 0)
+  return value.filter((row) => Object.keys(row ?? {}).length > 0).map((row) => parseRow(schema, row))
 }
 
 const notUnderstood = (what: string, text: string, cause?: unknown): LinuxNetError =>
@@ -165,26 +158,8 @@ const notUnderstood = (what: string, text: string, cause?: unknown): LinuxNetErr
     cause,
   })
 
-function required<Value>(row: Fields, name: string, read: (row: Fields, name: string) => Value | undefined): Value {
-  const value = read(row, name)
-  if (value === undefined) throw notUnderstood('ip', JSON.stringify(row))
-  return value
-}
-
-const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-
-function textIn(row: Fields, name: string): string | undefined {
-  const value = row[name]
-  return typeof value === 'string' ? value : undefined
-}
-
-function numberIn(row: Fields, name: string): number | undefined {
-  const value = row[name]
-  return typeof value === 'number' ? value : undefined
-}
-
-function fieldsIn(row: Fields, name: string): Fields | undefined {
-  const value = row[name]
-  return isFields(value) ? value : undefined
+function parseRow<Row>(schema: v.GenericSchema<unknown, Row>, row: unknown): Row {
+  const parsed = v.safeParse(schema, row)
+  if (parsed.success) return parsed.output
+  throw notUnderstood('ip', JSON.stringify(row))
 }

@@ -15,6 +15,8 @@ export type ProgramHost = {
 /** The exit status and output of a program. */
 export type ProgramOutcome = { readonly status: number; readonly stdout: string; readonly stderr: string }
 
+export type RunOptions = { readonly input?: string; readonly signal?: AbortSignal | undefined }
+
 /** The default timeout of a program. */
 export const timeoutMsDefault = 10_000
 
@@ -28,7 +30,10 @@ const environment = (): NodeJS.ProcessEnv => ({
 /** Starts a program with pipes on all three streams. The caller listens for `error`. */
 export function startProgram(words: readonly string[], { prefix = [] }: ProgramHost): ChildProcessWithoutNullStreams {
   const [program = '', ...args] = [...prefix, ...words]
-  return spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], env: environment() })
+  const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], env: environment() })
+  // A program that exits without reading its input says why on stderr.
+  child.stdin.on('error', () => undefined)
+  return child
 }
 
 /**
@@ -40,17 +45,15 @@ export function startProgram(words: readonly string[], { prefix = [] }: ProgramH
 export async function runProgram(
   words: readonly string[],
   host: ProgramHost,
-  { input = '', signal }: { readonly input?: string; readonly signal?: AbortSignal | undefined } = {},
+  { input = '', signal }: RunOptions = {},
 ): Promise<ProgramOutcome> {
   signal?.throwIfAborted()
   const child = startProgram(words, host)
   const ended = new AbortController()
   const [stdout, stderr] = [textOf(child.stdout), textOf(child.stderr)]
-  // a program that ends without reading its input says why on stderr
-  child.stdin.on('error', () => undefined)
   child.stdin.end(input)
   const end = new Promise<number>((resolve, reject) => {
-    child.once('error', (error) => reject(isMissing(error) ? programMissing(words[0] ?? '', error) : error))
+    child.once('error', (error) => reject(spawnError(words, error)))
     child.once('close', (code) => resolve(code ?? -1))
   })
   const stop = (): void => void child.kill('SIGKILL')
@@ -67,7 +70,7 @@ export async function runProgram(
     signal?.throwIfAborted()
     if (late) throw timeoutError(words.join(' '), timeoutMs)
     const outcome = { status, stdout: stdout(), stderr: stderr() }
-    if (status !== 0 && /^exec of ".*" failed: No such file/m.test(outcome.stderr)) throw programMissing(words[0] ?? '')
+    if (status !== 0 && isExecFailure(outcome.stderr)) throw programMissing(words[0] ?? '')
     return outcome
   } finally {
     ended.abort()
@@ -81,9 +84,12 @@ export const timeoutError = (what: string, timeoutMs: number): LinuxNetError =>
     hint: 'the machine is overloaded, or another program holds the lock of the kernel’s network tables',
   })
 
-/** Whether a program could not be started because it is not there, or may not be run by us. */
-export const isMissing = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'EACCES')
+/** Converts the error of `spawn`: a program that is absent or may not be executed is `linux-net/program-missing`. */
+export const spawnError = ([program = '']: readonly string[], error: NodeJS.ErrnoException): Error =>
+  error.code === 'ENOENT' || error.code === 'EACCES' ? programMissing(program, error) : error
+
+/** Whether `ip netns exec` reports that it did not find the program. */
+export const isExecFailure = (stderr: string): boolean => /^exec of ".*" failed: No such file/m.test(stderr)
 
 function textOf(stream: NodeJS.ReadableStream): () => string {
   const chunks: string[] = []

@@ -165,13 +165,6 @@ describe.each([
       expect(await changes.next()).toMatchObject({ done: true })
     })
 
-    it('ways are those of the longest prefix', async () => {
-      await become(desired)
-      expect(await kernel.routeTo('10.78.0.9')).toEqual({ device: 'eth0', source: '10.78.0.2' })
-      expect(await kernel.routeTo('10.5.3.7')).toMatchObject({ gateway: '10.78.0.3' })
-      expect(await kernel.routeTo('192.0.2.1')).toMatchObject({ device: 'eth0', gateway: '10.78.0.1' })
-    })
-
     it('rules are set once, and removed with all the rest', async () => {
       await become(desired)
       expect(await kernel.filter.sync(overlay)).not.toEqual([])

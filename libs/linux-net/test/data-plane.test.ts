@@ -1,14 +1,15 @@
+import { parseIp4 } from '@cluster/subnet'
 import { describe, expect, it } from 'vitest'
 import { foldSum, sumWords } from '../src/udp-tunnel/checksum.ts'
 import { CounterBlock } from '../src/udp-tunnel/counters.ts'
 import { DataPlane } from '../src/udp-tunnel/data-plane.ts'
 import { offloadBytes, segmentBytesOf, writeBundleOffload } from '../src/udp-tunnel/offload.ts'
-import { buildPeerTable, parseAddress } from '../src/udp-tunnel/peer-table.ts'
+import { buildPeerTable } from '../src/udp-tunnel/peer-table.ts'
 import { isTransportChecksumRight } from '../src/udp-tunnel/segment.ts'
 import { FakeTunnelSystem } from './fake-tunnel-system.ts'
 import { countedBytes, makePacket, type PacketFields, viewOf } from './packets.ts'
 
-const address = (text: string): number => parseAddress(text) ?? 0
+const address = (text: string): number => parseIp4(text) ?? 0
 const table = buildPeerTable(
   [
     { subnet: '10.5.2.0/24', publicIp: '10.78.0.2' },

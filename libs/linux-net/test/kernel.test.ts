@@ -228,25 +228,6 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(await changes.next()).toMatchObject({ done: true })
   })
 
-  it('finds ways, and finds them anew after a change', async () => {
-    const stop = new AbortController()
-    const changes = kernel.changes(stop.signal)[Symbol.asyncIterator]()
-    await changes.next()
-    await kernel.observe(ownership)
-    expect(
-      await Promise.all(['10.78.0.9', '192.0.2.1', '10.78.0.2'].map((address) => kernel.routeTo(address))),
-    ).toEqual([
-      { device: 'eth0', source: '10.78.0.2' },
-      { device: 'eth0', gateway: '10.78.0.1', source: '10.78.0.2' },
-      { device: 'lo', source: '10.78.0.2' },
-    ])
-    machine.run('ip route delete default')
-    await changes.next()
-    expect(await kernel.routeTo('192.0.2.1')).toBeUndefined()
-    await expect(kernel.routeTo('eth0')).rejects.toMatchObject({ code: 'linux-net/observation' })
-    stop.abort()
-  })
-
   it('has an external interface once it has a default route', async () => {
     machine.run('ip route delete default')
     const host = { prefix: machine.prefix, clock: testClock }

@@ -1,6 +1,6 @@
 /** Packets for tests, made field by field. */
+import { parseIp4 } from '@cluster/subnet'
 import { checksumOf, pseudoHeaderSum, sumWords, udpChecksumOf } from '../src/udp-tunnel/checksum.ts'
-import { parseAddress } from '../src/udp-tunnel/peer-table.ts'
 
 export type PacketFields = {
   readonly source?: string
@@ -34,8 +34,8 @@ export function makePacket(fields: PacketFields = {}): Uint8Array {
   view.setUint16(6, fields.fragment ?? 0x4000)
   view.setUint8(8, fields.timeToLive ?? 63)
   view.setUint8(9, protocols[protocol])
-  view.setUint32(12, parseAddress(fields.source ?? '10.5.1.2') ?? 0)
-  view.setUint32(16, parseAddress(fields.destination ?? '10.5.2.2') ?? 0)
+  view.setUint32(12, parseIp4(fields.source ?? '10.5.1.2') ?? 0)
+  view.setUint32(16, parseIp4(fields.destination ?? '10.5.2.2') ?? 0)
   packet.set(ipOptions, 20)
   view.setUint16(10, checksumOf(sumWords(view, 0, ipBytes)))
   packet.set(payload, ipBytes + transportBytes)

@@ -100,3 +100,12 @@ const routeWords = (route: Route): string =>
 
 const words = (...parts: readonly (string | false | undefined)[]): string =>
   parts.filter((part) => part !== undefined && part !== false && part !== '').join(' ')
+
+/** The device that a command creates, changes or uses. */
+export function deviceOf(command: NetworkCommand): string | undefined {
+  if ('link' in command) return command.link.name
+  if ('address' in command) return command.address.device
+  if ('route' in command) return command.route.device
+  if ('neighbour' in command) return command.neighbour.device
+  return 'entry' in command ? command.entry.device : command.device
+}

@@ -4,7 +4,7 @@ import { commandText } from './command.ts'
 import { diff, removal } from './diff.ts'
 import { ModelNetwork } from './model-network.ts'
 import { emptyState, type Link, type NetworkState, type Route } from './network-state.ts'
-import { connectedRoutesInside, type Ownership } from './ownership.ts'
+import type { Ownership } from './ownership.ts'
 
 const ownership: Ownership = {
   devices: [{ name: 'flannel.1', kind: 'vxlan' }],
@@ -224,10 +224,6 @@ describe('what belongs to others', () => {
       'ip route delete 10.5.7.0/24 via 10.78.0.7 dev eth0 proto boot',
       deletion,
     ])
-  })
-  it('a link of the machine inside the network is named, the own bridge is not', () => {
-    const inside = connectedRoutesInside('10.0.0.0/8', host, { devices: ['flannel.1'], except: ['10.5.34.0/24'] })
-    expect(inside).toMatchObject([{ destination: '10.78.0.0/24', device: 'eth0' }])
   })
 })
 

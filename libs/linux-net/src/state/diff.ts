@@ -1,7 +1,9 @@
 /** Computes the minimal commands from one network state to another, changing only owned objects. */
+
 import type { NetworkCommand } from './command.ts'
 import { Groups } from './groups.ts'
 import {
+  addressKey,
   emptyState,
   type ForwardingEntry,
   type Link,
@@ -12,7 +14,7 @@ import {
   type VxlanOptions,
 } from './network-state.ts'
 import { foreignDeviceReason, isConnected, isOurRoute, type Ownership } from './ownership.ts'
-import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
+import { containsPrefix, isInsideAny, type Prefix, parsePrefix, parsePrefixes } from './prefix.ts'
 
 /** A desired object that is not created, because it would replace one that the overlay does not own. */
 export type Refusal =
@@ -143,17 +145,18 @@ function sameDevice(target: Link, link: Link): boolean {
 }
 
 function diffAddresses({ desired, observed, ownership, kept, ours }: Scope): Changes {
-  const key = (address: { readonly device: string; readonly address: string }): string =>
-    `${address.device} ${address.address}`
-  const networks = prefixes(ownership.networks)
-  const present = new Set(observed.addresses.filter(({ device }) => kept.has(device)).map(key))
-  const wanted = new Map(desired.addresses.map((address) => [key(address), address]))
+  const networks = parsePrefixes(ownership.networks)
+  const present = new Set(observed.addresses.filter(({ device }) => kept.has(device)).map(addressKey))
+  const wanted = new Map(desired.addresses.map((address) => [addressKey(address), address]))
   return {
     upsert: [...wanted.values()]
-      .filter((address) => ours.has(address.device) && !present.has(key(address)))
+      .filter((address) => ours.has(address.device) && !present.has(addressKey(address)))
       .map((address) => ({ kind: 'add-address', address })),
     remove: observed.addresses
-      .filter((address) => kept.has(address.device) && !wanted.has(key(address)) && inside(networks, address.address))
+      .filter(
+        (address) =>
+          kept.has(address.device) && !wanted.has(addressKey(address)) && isInsideAny(networks, address.address),
+      )
       .map((address) => ({ kind: 'delete-address', address })),
   }
 }
@@ -163,7 +166,7 @@ function diffForwarding({ desired, observed, kept, ours }: Scope): Changes {
   const remove: NetworkCommand[] = []
   for (const device of ours) {
     const there = kept.has(device) ? observed.forwarding.filter((entry) => entry.device === device) : []
-    const present = new Groups(there, macOf)
+    const present = new Groups(there, ({ mac }) => mac)
     const wanted = new Map<string, ForwardingEntry>()
     for (const entry of desired.forwarding) {
       if (entry.device !== device || wanted.has(entry.mac)) continue
@@ -183,8 +186,6 @@ function diffForwarding({ desired, observed, kept, ours }: Scope): Changes {
   }
   return { upsert, remove }
 }
-
-const macOf = ({ mac }: ForwardingEntry): string => mac
 
 function diffNeighbours({ desired, observed, kept, ours }: Scope): Changes {
   const upsert: NetworkCommand[] = []
@@ -212,7 +213,7 @@ function diffNeighbours({ desired, observed, kept, ours }: Scope): Changes {
 
 function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const { desired, observed, ownership, usable, vanishing, kept } = scope
-  const networks = prefixes(ownership.networks)
+  const networks = parsePrefixes(ownership.networks)
   const there =
     vanishing.size === 0 ? observed.routes : observed.routes.filter(({ device }) => !vanishing.has(device ?? ''))
   const present = new Groups(there, routeKey)
@@ -227,10 +228,8 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
     const key = routeKey(route)
     if (settled.has(key) || (route.device !== undefined && !usable.has(route.device))) continue
     const [first, more] = [present.first(key), present.more(key)]
-    const untouchable =
-      (first !== undefined && isUntouchable(first, kept) ? first : undefined) ??
-      more.find((other) => isUntouchable(other, kept)) ??
-      covering(connected, route)
+    const isInTheWay = (other: Route | undefined) => other !== undefined && isUntouchable(other, kept)
+    const untouchable = (isInTheWay(first) ? first : more.find(isInTheWay)) ?? covering(connected, route)
     if (untouchable !== undefined) {
       refusals.push({ kind: 'connected-route', route, existing: untouchable })
       continue
@@ -245,9 +244,8 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
     settled.set(key, match ?? first)
     if (match !== undefined) continue
     // Delete duplicates first: after the replace, a delete by this gateway would hit the new route.
-    for (const twin of more.filter(
-      (one) => one.gateway === route.gateway && isOurRoute(one, networks, kept, ownership),
-    )) {
+    for (const twin of more) {
+      if (twin.gateway !== route.gateway || !isOurRoute(twin, networks, kept, ownership)) continue
       upsert.push({ kind: 'delete-route', route: twin })
       deleted.add(twin)
     }
@@ -280,16 +278,11 @@ const isUntouchable = (route: Route, ourDevices: ReadonlySet<string>): boolean =
 type Connected = { readonly route: Route; readonly prefix: Prefix }
 
 /** Connected routes of other devices inside the networks. A peer's subnet inside one would cut that link off. */
-function connectedInside(
-  routes: readonly Route[],
-  networks: readonly Prefix[],
-  ourDevices: ReadonlySet<string>,
-): readonly Connected[] {
-  return routes.flatMap((route) => {
+function connectedInside(routes: readonly Route[], networks: readonly Prefix[], ourDevices: ReadonlySet<string>) {
+  return routes.flatMap((route): Connected[] => {
     if (!isConnected(route) || ourDevices.has(route.device ?? '')) return []
     const prefix = parsePrefix(route.destination)
-    if (prefix === undefined || !networks.some((network) => containsPrefix(network, prefix))) return []
-    return [{ route, prefix }]
+    return prefix && networks.some((network) => containsPrefix(network, prefix)) ? [{ route, prefix }] : []
   })
 }
 
@@ -297,11 +290,4 @@ function covering(connected: readonly Connected[], { destination }: Route): Rout
   if (connected.length === 0) return undefined
   const inner = parsePrefix(destination)
   return inner && connected.find(({ prefix }) => containsPrefix(prefix, inner))?.route
-}
-
-const prefixes = (texts: readonly string[]): readonly Prefix[] => texts.flatMap((text) => parsePrefix(text) ?? [])
-
-function inside(networks: readonly Prefix[], text: string): boolean {
-  const prefix = parsePrefix(text)
-  return prefix !== undefined && networks.some((network) => containsPrefix(network, prefix))
 }

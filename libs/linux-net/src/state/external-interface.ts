@@ -1,8 +1,9 @@
 /** Chooses the interface and address that a machine uses to reach the others. docs/rules/flannel.md §6 */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RouteLookup } from './kernel.ts'
 import type { Link, NetworkState } from './network-state.ts'
-import { containsText, isAddress } from './prefix.ts'
+import { containsText, isAddress, isInsideAny, parsePrefixes } from './prefix.ts'
 
 /** The operator's interface options. Without any, the interface of the default route is used. */
 export type InterfaceOptions = {
@@ -97,13 +98,9 @@ function byPattern(state: NetworkState, pattern: string, family: Family): Choice
     const names = links.map(({ name }) => name).join(', ')
     return err(`Could not match pattern ${pattern} to any of the available network interfaces (${names})`)
   }
-  const warnings =
-    others.length === 0
-      ? []
-      : [
-          `${pattern} matches ${matches.map(({ label }) => label).join(', ')}: ${first.link.name} is taken; patterns match anywhere in the text, write ^…$ for the whole`,
-        ]
-  return ok({ link: first.link, warnings })
+  if (others.length === 0) return ok({ link: first.link })
+  const taken = `${pattern} matches ${matches.map(({ label }) => label).join(', ')}: ${first.link.name} is taken`
+  return ok({ link: first.link, warnings: [`${taken}; patterns match anywhere in the text, write ^…$ for the whole`] })
 }
 
 function byReach(state: NetworkState, address: string, lookup: RouteLookup | undefined): Choice {
@@ -132,14 +129,7 @@ function complete(state: NetworkState, choice: Choice, family: Family): Result<E
   if (family !== 'ipv6' && address === undefined) return err(`failed to find IPv4 address for interface ${link.name}`)
   if (family !== 'ipv4' && addressV6 === undefined) return err(`failed to find IPv6 address for interface ${link.name}`)
   if (link.mtu === 0) return err(`failed to determine MTU for ${address ?? addressV6} interface`)
-  return ok({
-    device: link.name,
-    index: link.index ?? 0,
-    mtu: link.mtu,
-    address,
-    addressV6,
-    warnings,
-  })
+  return ok({ device: link.name, index: link.index ?? 0, mtu: link.mtu, address, addressV6, warnings })
 }
 
 /** The first global unicast address, or else the first link-local one, in the kernel's order. */
@@ -149,20 +139,14 @@ function addressOf({ addresses }: NetworkState, { name }: Link, version: 4 | 6):
     .map(({ address }) => address.slice(0, address.indexOf('/')))
   const linkLocal = version === 4 ? '169.254.0.0/16' : 'fe80::/10'
   return (
-    ours.find((address) => !notUnicast.some((prefix) => containsText(prefix, address))) ??
+    ours.find((address) => !isInsideAny(notUnicast, address)) ??
     ours.find((address) => containsText(linkLocal, address))
   )
 }
 
-const notUnicast: readonly string[] = [
-  '0.0.0.0/32',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '224.0.0.0/4',
-  '255.255.255.255/32',
-  '::/127',
-  'fe80::/10',
-  'ff00::/8',
+const notUnicast = [
+  ...parsePrefixes(['0.0.0.0/32', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32']),
+  ...parsePrefixes(['::/127', 'fe80::/10', 'ff00::/8']),
 ]
 
 /** The original's patterns may begin with flags, `(?i)eth`, which are flags of the whole expression here. */

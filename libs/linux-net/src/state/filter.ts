@@ -37,19 +37,11 @@ export type FilterPlan = {
   readonly script: string
 }
 
-/** The names of one network's table and chains. */
-export type FilterNames = {
-  readonly family: 'ip' | 'ip6'
-  readonly table: string
-  readonly masqueradeChain: string
-  readonly forwardChain: string
-}
-
 /**
  * How our table and chains are called: `cluster-overlay-10.5.0.0-16`, `CLU-NAT-10.5.0.0-16`. Chain names of iptables have
  * at most 28 characters: IPv6 networks appear as a hash.
  */
-export function filterNames(network: string): FilterNames {
+export function filterNames(network: string) {
   const v6 = network.includes(':')
   const name = v6 ? `v6-${hashText(network)}` : network.replace('/', '-')
   return {
@@ -57,7 +49,7 @@ export function filterNames(network: string): FilterNames {
     table: `cluster-overlay-${name}`,
     masqueradeChain: `CLU-NAT-${name}`,
     forwardChain: `CLU-FWD-${name}`,
-  }
+  } as const
 }
 
 /** The lines that {@link ObservedFilter} has when the filter is as it should be. */

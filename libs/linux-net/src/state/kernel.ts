@@ -91,11 +91,6 @@ export interface Kernel extends AsyncDisposable {
   apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly Failure[]>
   /** Yields outside changes, coalesced, until the signal aborts. Missed events are reported as `unknown`. */
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
-  /**
-   * The route to an address; `undefined` if there is none. Results are cached until a link, an address or a route
-   * changes.
-   */
-  routeTo(address: string, signal?: AbortSignal): Promise<RouteLookup | undefined>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
   /** Deletes everything that the ownership says is ours: devices, addresses, routes, neighbours, entries, and the networks' rules. */

@@ -2,12 +2,11 @@
 import { batchLine, type NetworkCommand } from './command.ts'
 import { removal } from './diff.ts'
 import { type FilterMode, filterLines, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
-import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops, RouteLookup } from './kernel.ts'
+import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './kernel.ts'
 import { ModelNetwork } from './model-network.ts'
 import { emptyState, type NetworkState } from './network-state.ts'
 import type { Ownership } from './ownership.ts'
 import { PendingChange } from './pending-change.ts'
-import { containsPrefix, parsePrefix } from './prefix.ts'
 
 /** The fake kernel, with extra methods for tests. */
 export interface ModelKernel extends Kernel {
@@ -107,7 +106,6 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
         pending.delete(mine)
       }
     },
-    routeTo: async (address) => lookup(network.state(), address),
     watchDrops: async () => options.drops ?? { wrongChecksum: 0, reversePath: 0 },
     removeAll: async (ownership: Ownership) => {
       for (const name of ownership.networks) filters.delete(name)
@@ -117,42 +115,5 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
   }
 }
 
-/** Looks up a route in the main table only, without policy rules. The longest prefix wins, then the lowest metric. */
-function lookup({ routes, addresses }: NetworkState, address: string): RouteLookup | undefined {
-  const target = parsePrefix(address)
-  if (target === undefined) return undefined
-  const [best] = routes
-    .flatMap((route) => {
-      const prefix = parsePrefix(route.destination)
-      return prefix !== undefined && containsPrefix(prefix, target) ? [{ route, length: prefix.length }] : []
-    })
-    .toSorted((a, b) => b.length - a.length || (a.route.metric ?? 0) - (b.route.metric ?? 0))
-  const device = best?.route.device
-  if (best === undefined || device === undefined || best.route.type !== undefined) return undefined
-  const { gateway } = best.route
-  const source = best.route.source ?? addresses.find((candidate) => candidate.device === device)?.address.split('/')[0]
-  return { device, gateway, source }
-}
-
-function changeKind({ kind }: NetworkCommand): KernelChange['kind'] {
-  switch (kind) {
-    case 'add-link':
-    case 'delete-link':
-    case 'set-link':
-      return 'link'
-    case 'add-address':
-    case 'delete-address':
-      return 'address'
-    case 'replace-route':
-    case 'delete-route':
-      return 'route'
-    case 'replace-neighbour':
-    case 'delete-neighbour':
-      return 'neighbour'
-    case 'replace-forwarding-entry':
-    case 'delete-forwarding-entry':
-      return 'forwarding'
-    default:
-      return kind satisfies never
-  }
-}
+const changeKinds = ['link', 'address', 'route', 'neighbour', 'forwarding'] as const
+const changeKind = ({ kind }: NetworkCommand) => changeKinds.find((object) => kind.includes(object)) ?? 'unknown'

@@ -1,10 +1,12 @@
 /**
  * A model of how the kernel applies commands. The fake kernel uses it, and so does the real port for its cached state.
  */
+
 import type { NetworkCommand } from './command.ts'
 import type { FailureReason } from './kernel.ts'
 import {
   type Address,
+  addressKey,
   type ForwardingEntry,
   type Link,
   type Neighbour,
@@ -32,7 +34,7 @@ export class ModelNetwork {
 
   constructor(state: NetworkState) {
     for (const link of state.links) this.#links.set(link.name, link)
-    for (const address of state.addresses) this.#addresses.set(`${address.device} ${address.address}`, address)
+    for (const address of state.addresses) this.#addresses.set(addressKey(address), address)
     for (const route of state.routes) append(this.#routes, routeKey(route), route)
     for (const neighbour of state.neighbours) this.#neighbours.set(neighbourKey(neighbour), neighbour)
     for (const entry of state.forwarding) append(this.#forwarding, entryKey(entry), entry)
@@ -77,26 +79,16 @@ export class ModelNetwork {
     this.#state = undefined
     switch (command.kind) {
       case 'add-link':
-        if (this.#links.has(command.link.name)) return { reason: 'exists', text: 'RTNETLINK answers: File exists' }
-        if (this.#isUnderlayMissing(command.link)) {
-          return { reason: 'no-device', text: `Cannot find device "${command.link.vxlan?.underlay}"` }
-        }
-        if (this.#isVniTaken(command.link)) {
-          return { reason: 'exists', text: 'Error: A VXLAN device with the specified VNI already exists.' }
-        }
-        this.#links.set(command.link.name, { ...command.link, up: false })
-        return undefined
+        return this.#addLink(command.link)
       case 'delete-link':
         this.#deleteLink(command.device)
         return undefined
       case 'set-link':
         return this.#setLink(command)
       case 'add-address':
-        return this.#on(command.address.device, () =>
-          this.#addresses.set(`${command.address.device} ${command.address.address}`, command.address),
-        )
+        return this.#on(command.address.device, () => this.#addresses.set(addressKey(command.address), command.address))
       case 'delete-address':
-        this.#addresses.delete(`${command.address.device} ${command.address.address}`)
+        this.#addresses.delete(addressKey(command.address))
         return undefined
       case 'replace-route': {
         const device = command.route.device ?? this.#deviceTowards(command.route.gateway)
@@ -108,7 +100,10 @@ export class ModelNetwork {
           const [, ...others] = this.#routes.get(routeKey(route)) ?? []
           this.#routes.set(routeKey(route), [route, ...others])
         }
-        return device === undefined ? void replace() : this.#onUp(device, replace)
+        if (device === undefined) return void replace()
+        if (this.link(device)?.up === false)
+          return { reason: 'unreachable', text: 'RTNETLINK answers: Network is down' }
+        return this.#on(device, replace)
       }
       case 'delete-route':
         remove(this.#routes, routeKey(command.route), (route) => sameTarget(route, command.route))
@@ -145,14 +140,18 @@ export class ModelNetwork {
     return false
   }
 
-  #isUnderlayMissing({ vxlan }: Link): boolean {
-    return vxlan?.underlay !== undefined && !this.#links.has(vxlan.underlay)
-  }
-
-  /** The kernel tells packets apart by VNI and port; two devices on different links may share both, which we never ask for. */
-  #isVniTaken({ vxlan }: Link): boolean {
-    if (vxlan === undefined) return false
-    return [...this.#links.values()].some((link) => link.vxlan?.vni === vxlan.vni && link.vxlan.port === vxlan.port)
+  /** Adds a device, which starts down. */
+  #addLink(link: Link): ModelRefusal | undefined {
+    const { name, vxlan } = link
+    if (this.#links.has(name)) return { reason: 'exists', text: 'RTNETLINK answers: File exists' }
+    if (vxlan?.underlay !== undefined && !this.#links.has(vxlan.underlay)) return noDevice(vxlan.underlay)
+    // The kernel tells packets apart by VNI and port. It allows the same pair on two links, which the overlay never needs.
+    const isTaken = (other: Link) => other.vxlan?.vni === vxlan?.vni && other.vxlan?.port === vxlan?.port
+    if (vxlan !== undefined && [...this.#links.values()].some(isTaken)) {
+      return { reason: 'exists', text: 'Error: A VXLAN device with the specified VNI already exists.' }
+    }
+    this.#links.set(name, { ...link, up: false })
+    return undefined
   }
 
   /** The kernel deletes the vxlan devices over a link with it. */
@@ -172,15 +171,9 @@ export class ModelNetwork {
 
   #on(device: string, change: (link: Link) => unknown): ModelRefusal | undefined {
     const link = this.#links.get(device)
-    if (link === undefined) return { reason: 'no-device', text: `Cannot find device "${device}"` }
+    if (link === undefined) return noDevice(device)
     change(link)
     return undefined
-  }
-
-  #onUp(device: string, change: () => void): ModelRefusal | undefined {
-    const link = this.#links.get(device)
-    if (link !== undefined && !link.up) return { reason: 'unreachable', text: 'RTNETLINK answers: Network is down' }
-    return this.#on(device, change)
   }
 
   /** The link that a gateway is on: the kernel puts it into a route that was made without one. */
@@ -210,6 +203,8 @@ export class ModelNetwork {
 
 const neighbourKey = ({ device, ip }: Neighbour): string => `${device} ${ip}`
 const entryKey = ({ device, mac }: ForwardingEntry): string => `${device} ${mac}`
+
+const noDevice = (device: string): ModelRefusal => ({ reason: 'no-device', text: `Cannot find device "${device}"` })
 
 /** Whether a route matches a delete command, which may omit fields. */
 const sameTarget = (a: Route, b: Route): boolean =>

@@ -95,3 +95,6 @@ export const emptyState: NetworkState = { links: [], addresses: [], routes: [], 
  */
 export const routeKey = ({ destination, metric }: Pick<Route, 'destination' | 'metric'>): string =>
   metric === undefined || metric === (destination.includes(':') ? 1024 : 0) ? destination : `${destination} ${metric}`
+
+/** The kernel's key of an address. */
+export const addressKey = ({ device, address }: Address): string => `${device} ${address}`

@@ -1,7 +1,7 @@
 /** Defines which kernel objects the overlay owns. It never changes any other. */
 
 import type { Link, NetworkState, Route } from './network-state.ts'
-import { containsPrefix, containsText, type Prefix, parsePrefix } from './prefix.ts'
+import { containsText, isInsideAny, type Prefix, parsePrefixes } from './prefix.ts'
 
 /** An owned device. A `vxlan` device is created and deleted here; a `tun` device is only configured. */
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
@@ -86,8 +86,7 @@ export function isOurRoute(
   if (onOurs && route.protocol === ours) return true
   const adopted = isPlainWay(route, underlay) && adoptedProtocols.includes(route.protocol ?? 'boot')
   if (!onOurs && route.protocol !== ours && !adopted) return false
-  const destination = parsePrefix(route.destination)
-  return destination !== undefined && networks.some((network) => containsPrefix(network, destination))
+  return isInsideAny(networks, route.destination)
 }
 
 /** A route as the original makes one: a gateway on the external link, and nothing more. */
@@ -98,29 +97,10 @@ const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string
  * The routes that are owned only through `adoptedProtocols`, so that the caller can log them before it changes them.
  */
 export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: Ownership): readonly Route[] {
-  const networks = ownership.networks.flatMap((network) => parsePrefix(network) ?? [])
+  const networks = parsePrefixes(ownership.networks)
   const { adoptedProtocols: _, ...own } = ownership
   const devices = new Set(ownership.devices.map(({ name }) => name))
   return routes.filter(
     (route) => isOurRoute(route, networks, devices, ownership) && !isOurRoute(route, networks, devices, own),
-  )
-}
-
-/**
- * The connected routes inside the overlay network, such as `10.78.0.0/24 dev eth0` inside `10.78.0.0/16`. Such a
- * network is unusable, because a peer's lease could cut the link off.
- * @param except allowed prefixes: this machine's current and former subnets
- */
-export function connectedRoutesInside(
-  network: string,
-  { routes }: Pick<NetworkState, 'routes'>,
-  { devices, except = [] }: { readonly devices: readonly string[]; readonly except?: readonly string[] },
-): readonly Route[] {
-  return routes.filter(
-    (route) =>
-      isConnected(route) &&
-      !devices.includes(route.device ?? '') &&
-      containsText(network, route.destination) &&
-      !except.some((prefix) => containsText(prefix, route.destination)),
   )
 }

@@ -1,18 +1,27 @@
 /** Prefixes of both families as numbers, just enough to say which contains which. */
+import { parseIp4, parseIp6 } from '@cluster/subnet'
 
 /** `10.5.34.0/24` taken apart: family, all bits of the address, and how many of them count. */
 export type Prefix = { readonly family: 4 | 6; readonly bits: bigint; readonly length: number }
 
 /** Parses a prefix, keeping host bits; a bare address is a /32 or /128. `undefined` for invalid text. */
 export function parsePrefix(text: string): Prefix | undefined {
-  const slash = text.indexOf('/')
-  const address = slash < 0 ? text : text.slice(0, slash)
-  const v4 = !address.includes(':')
-  const bits = v4 ? bitsOfIp4(address) : bitsOfIp6(address)
-  const lengthMax = v4 ? 32 : 128
-  const length = slash < 0 ? lengthMax : Number(/^\d{1,3}$/.test(text.slice(slash + 1)) ? text.slice(slash + 1) : NaN)
-  if (bits === undefined || !(length <= lengthMax)) return undefined
-  return { family: v4 ? 4 : 6, bits, length }
+  const [, address = '', digits] = /^([^/]*)(?:\/(\d{1,3}))?$/.exec(text) ?? []
+  const family = address.includes(':') ? 6 : 4
+  const ip = family === 4 ? parseIp4(address) : parseIp6(address)
+  const lengthMax = family === 4 ? 32 : 128
+  const length = Number(digits ?? lengthMax)
+  return ip === undefined || length > lengthMax ? undefined : { family, bits: BigInt(ip), length }
+}
+
+/** Parses prefixes, and leaves out the invalid ones. */
+export const parsePrefixes = (texts: readonly string[]): readonly Prefix[] =>
+  texts.flatMap((text) => parsePrefix(text) ?? [])
+
+/** Whether a prefix or address lies inside one of the networks; false if it is invalid. */
+export function isInsideAny(networks: readonly Prefix[], text: string): boolean {
+  const prefix = parsePrefix(text)
+  return prefix !== undefined && networks.some((network) => containsPrefix(network, prefix))
 }
 
 /** Whether every address of `inner` is one of `outer`. */
@@ -23,10 +32,7 @@ export function containsPrefix(outer: Prefix, inner: Prefix): boolean {
 }
 
 /** {@link containsPrefix} for strings; false if either is invalid. */
-export function containsText(outer: string, inner: string): boolean {
-  const [outerPrefix, innerPrefix] = [parsePrefix(outer), parsePrefix(inner)]
-  return outerPrefix !== undefined && innerPrefix !== undefined && containsPrefix(outerPrefix, innerPrefix)
-}
+export const containsText = (outer: string, inner: string): boolean => isInsideAny(parsePrefixes([outer]), inner)
 
 /** Whether a text is one address, of either family. */
 export const isAddress = (text: string): boolean => !text.includes('/') && parsePrefix(text) !== undefined
@@ -35,31 +41,4 @@ export const isAddress = (text: string): boolean => !text.includes('/') && parse
 export function normaliseDestination(destination: string, family: 4 | 6): string {
   if (destination === 'default') return family === 4 ? '0.0.0.0/0' : '::/0'
   return destination.includes('/') ? destination : `${destination}/${destination.includes(':') ? 128 : 32}`
-}
-
-function bitsOfIp4(text: string): bigint | undefined {
-  const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text)
-  if (match === null) return undefined
-  let bits = 0
-  for (const octet of match.slice(1)) {
-    if (Number(octet) > 255) return undefined
-    bits = bits * 256 + Number(octet)
-  }
-  return BigInt(bits)
-}
-
-function bitsOfIp6(text: string): bigint | undefined {
-  const mapped = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(text)
-  const tail = mapped === null ? undefined : bitsOfIp4(mapped[2] ?? '')
-  if (mapped !== null && tail === undefined) return undefined
-  const whole =
-    tail === undefined ? text : `${mapped?.[1]}${(tail >> 16n).toString(16)}:${(tail & 0xffffn).toString(16)}`
-  const halves = whole.split('::')
-  if (halves.length > 2) return undefined
-  const [head, rest] = halves.map((half) => (half === '' ? [] : half.split(':')))
-  const missing = 8 - (head?.length ?? 0) - (rest?.length ?? 0)
-  if (rest === undefined ? missing !== 0 : missing < 1) return undefined
-  const groups = [...(head ?? []), ...Array.from({ length: missing }, () => '0'), ...(rest ?? [])]
-  if (groups.some((group) => !/^[0-9a-fA-F]{1,4}$/.test(group))) return undefined
-  return groups.reduce((bits, group) => (bits << 16n) | BigInt(`0x${group}`), 0n)
 }

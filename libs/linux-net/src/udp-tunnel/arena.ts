@@ -1,5 +1,5 @@
 /** A bump allocator for packet buffers and the kernel structures that point into them. Nothing is ever freed. */
-import { vectorBytes } from './system.ts'
+import { pollBytes, vectorBytes } from './system.ts'
 
 export class Arena {
   readonly view: DataView
@@ -17,6 +17,16 @@ export class Arena {
     const at = this.#used
     this.#used += (bytes + 63) & ~63
     if (this.#used > this.view.byteLength) throw new RangeError(`the arena has ${this.view.byteLength} bytes`)
+    return at
+  }
+
+  /** Allocates an array of `struct pollfd` that waits for the same events on each descriptor. */
+  takePollEntries(descriptors: readonly number[], events: number): number {
+    const at = this.take(descriptors.length * pollBytes)
+    for (const [index, descriptor] of descriptors.entries()) {
+      this.view.setInt32(at + index * pollBytes, descriptor, true)
+      this.view.setUint16(at + index * pollBytes + 4, events, true)
+    }
     return at
   }
 

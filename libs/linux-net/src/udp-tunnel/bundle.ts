@@ -99,15 +99,8 @@ export class Bundle {
     const headerBytes = this.#headerBytes
     const at = targetAt + 10
     const isTcp = this.#protocol === protocolTcp
-    writeBundleOffload(
-      target,
-      targetAt,
-      isTcp ? bundleKind.tcp : bundleKind.udp,
-      headerBytes,
-      this.#segmentBytes,
-      20,
-      isTcp ? 16 : 6,
-    )
+    const kind = isTcp ? bundleKind.tcp : bundleKind.udp
+    writeBundleOffload(target, targetAt, kind, headerBytes, this.#segmentBytes, 20, isTcp ? 16 : 6)
     for (let offset = 0; offset < headerBytes; offset += 4) {
       target.setUint32(at + offset, view.getUint32(this.#firstAt + offset))
     }

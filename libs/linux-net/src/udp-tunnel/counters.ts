@@ -43,28 +43,12 @@ export class CounterBlock {
   }
 
   read(): UdpTunnelCounters {
-    const at = (place: number): number => this.#values[place] ?? 0
-    return {
-      sentPackets: at(places.sentPackets),
-      sentBytes: at(places.sentBytes),
-      receivedPackets: at(places.receivedPackets),
-      receivedBytes: at(places.receivedBytes),
-      unreachableAnswers: at(places.unreachableAnswers),
-      deviceReads: at(places.deviceReads),
-      deviceWrites: at(places.deviceWrites),
-      socketReads: at(places.socketReads),
-      socketWrites: at(places.socketWrites),
-      drops: {
-        truncated: at(dropPlaces.truncated),
-        'not-ipv4': at(dropPlaces['not-ipv4']),
-        'ttl-expired': at(dropPlaces['ttl-expired']),
-        'no-route': at(dropPlaces['no-route']),
-        'unknown-sender': at(dropPlaces['unknown-sender']),
-        'foreign-source': at(dropPlaces['foreign-source']),
-        'queue-full': at(dropPlaces['queue-full']),
-        refused: at(dropPlaces.refused),
-      },
-    }
+    return { ...this.#readAll(places), drops: this.#readAll(dropPlaces) }
+  }
+
+  #readAll<Name extends string>(table: Readonly<Record<Name, number>>): Record<Name, number> {
+    const entries = Object.entries<number>(table).map(([name, place]) => [name, this.#values[place] ?? 0])
+    return Object.fromEntries(entries)
   }
 
   #add(place: number, count: number): void {

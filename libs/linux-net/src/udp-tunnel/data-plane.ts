@@ -105,7 +105,7 @@ export class DataPlane {
     this.#readsMax = isBundling ? readsMax : 1
     this.#datagramsMax = isBundling ? datagramsMax : 1
     this.#readAt = arena.take(readAreaBytes)
-    this.#pollAt = arena.take(3 * pollBytes)
+    this.#pollAt = arena.takePollEntries([device, socket, wake], pollIn)
     this.#answerAt = arena.take(unreachableBytesMax)
     this.#messagesAt = arena.take(datagramsMax * messageBytes)
     this.#namesAt = arena.take(datagramsMax * socketAddressBytes)
@@ -122,10 +122,7 @@ export class DataPlane {
       arena.setPointer(message + messageField.control, arena.base + this.#controlsAt + index * datagramControlBytes)
       this.#resetMessage(message)
     }
-    for (const [index, descriptor] of [device, socket, wake].entries()) {
-      arena.view.setInt32(this.#pollAt + index * pollBytes, descriptor, true)
-      arena.view.setUint16(this.#pollAt + index * pollBytes + 4, pollIn, true)
-    }
+
     this.#sender = new DatagramSender(system, arena, counters, socket, isBundling)
     this.#writer = new DeviceWriter(system, arena, counters, device, { isTcp: isBundling, isUdp: isUdpBundled })
     this.#table = table
@@ -233,29 +230,17 @@ export class DataPlane {
     const { view } = this.#arena
     const at = offloadAt + offloadBytes
     const problem = packetProblem(view, at, readBytes - offloadBytes)
-    if (problem !== undefined) {
-      this.#counters.drop(problem)
-      return
-    }
+    if (problem !== undefined) return void this.#counters.drop(problem)
     const peer = lookUpPeer(this.#table, destinationOf(view, at))
-    if (peer < 0) {
-      this.#answerUnreachable(at)
-      return
-    }
-    if (!decrementTimeToLive(view, at)) {
-      this.#counters.drop('ttl-expired')
-      return
-    }
+    if (peer < 0) return void this.#answerUnreachable(at)
+    if (!decrementTimeToLive(view, at)) return void this.#counters.drop('ttl-expired')
     const kind = bundleKindOf(view, offloadAt)
     if (kind === bundleKind.none) {
-      if (
-        isChecksumPartial(view, offloadAt) &&
-        !completeChecksum(view, at, checksumStartOf(view, offloadAt), checksumOffsetOf(view, offloadAt))
-      ) {
-        this.#counters.drop('truncated')
-        return
-      }
-      this.#sender.add(peer, at, totalBytesOf(view, at), 0, 0)
+      const isComplete =
+        !isChecksumPartial(view, offloadAt) ||
+        completeChecksum(view, at, checksumStartOf(view, offloadAt), checksumOffsetOf(view, offloadAt))
+      if (isComplete) this.#sender.add(peer, at, totalBytesOf(view, at), 0, 0)
+      else this.#counters.drop('truncated')
       return
     }
     const headerBytes = bundleHeaderBytes(view, at)
@@ -275,10 +260,7 @@ export class DataPlane {
   #receive(at: number, bytes: number, sender: number): void {
     const { view } = this.#arena
     const problem = packetProblem(view, at, bytes)
-    if (problem !== undefined) {
-      this.#counters.drop(problem)
-      return
-    }
+    if (problem !== undefined) return void this.#counters.drop(problem)
     if (this.#options.isSenderChecked) {
       const peer = lookUpPeer(this.#table, sourceOf(view, at))
       if (peer < 0 || this.#table.publicIps[peer] !== sender) {

@@ -15,7 +15,6 @@ import {
   levelUdp,
   messageBytes,
   messageField,
-  pollBytes,
   pollOut,
   type System,
   socketAddressBytes,
@@ -64,9 +63,7 @@ export class DatagramSender {
     this.#vectorsAt = arena.take(vectorsMax * 16)
     this.#controlsAt = arena.take(messagesMax * controlBytes)
     this.#slotsAt = arena.take(slotsMax * slotBytes)
-    this.#pollAt = arena.take(pollBytes)
-    arena.view.setInt32(this.#pollAt, socket, true)
-    arena.view.setUint16(this.#pollAt + 4, pollOut, true)
+    this.#pollAt = arena.takePollEntries([socket], pollOut)
     for (let index = 0; index < messagesMax; index += 1) {
       const control = this.#controlsAt + index * controlBytes
       arena.view.setUint32(control, 18, true)
@@ -194,11 +191,8 @@ export class DatagramSender {
 
   #finish(index: number): void {
     const at = this.#messagesAt + index * messageBytes
-    this.#arena.view.setUint32(
-      at + messageField.controlBytes,
-      (this.#segments[index] ?? 0) > 1 ? controlBytes : 0,
-      true,
-    )
+    const isSegmented = (this.#segments[index] ?? 0) > 1
+    this.#arena.view.setUint32(at + messageField.controlBytes, isSegmented ? controlBytes : 0, true)
   }
 
   /** Sends the packets of one message one by one, by narrowing the message to each of them in turn. */

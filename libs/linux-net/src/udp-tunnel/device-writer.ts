@@ -4,7 +4,7 @@ import { Bundle, bundlePacketsMax } from './bundle.ts'
 import type { CounterBlock } from './counters.ts'
 import { totalBytesOf } from './ip-packet.ts'
 import { offloadBytes } from './offload.ts'
-import { EAGAIN, EINTR, EINVAL, pollBytes, pollOut, type System } from './system.ts'
+import { EAGAIN, EINTR, EINVAL, pollOut, type System } from './system.ts'
 
 const waitsMax = 4
 const waitMs = 1
@@ -39,9 +39,7 @@ export class DeviceWriter {
     this.#vectorsAt = arena.take((bundlePacketsMax + 2) * 16)
     this.#plainAt = arena.take(offloadBytes)
     this.#headerAt = arena.take(offloadBytes + 128)
-    this.#pollAt = arena.take(pollBytes)
-    arena.view.setInt32(this.#pollAt, device, true)
-    arena.view.setUint16(this.#pollAt + 4, pollOut, true)
+    this.#pollAt = arena.takePollEntries([device], pollOut)
   }
 
   /** Adds a whole packet, which must stay where it is until `flush`. */
@@ -79,11 +77,7 @@ export class DeviceWriter {
     const count = bundle.packets
     bundle.packets = 0
     const first = this.#packets[0] ?? 0
-    if (count === 1) {
-      const bytes = totalBytesOf(arena.view, first)
-      if (this.writeAlone(first, bytes)) this.#countReceived(1, bytes)
-      return
-    }
+    if (count === 1) return void this.#writePacket(first)
     bundle.writeHeader(arena.view, this.#headerAt)
     arena.setVector(this.#vectorsAt, this.#headerAt, offloadBytes + bundle.headerBytes)
     const payloadAt = first + bundle.headerBytes
@@ -96,12 +90,13 @@ export class DeviceWriter {
     } else if (errno === EINVAL) {
       // The kernel rejected the bundle although it announced support, so write its packets one by one.
       if (bundle.isUdp) bundle.refuseUdp()
-      for (let index = 0; index < count; index += 1) {
-        const at = this.#packets[index] ?? 0
-        const bytes = totalBytesOf(arena.view, at)
-        if (this.writeAlone(at, bytes)) this.#countReceived(1, bytes)
-      }
+      for (let index = 0; index < count; index += 1) this.#writePacket(this.#packets[index] ?? 0)
     } else this.#counters.drop(errno === EAGAIN ? 'queue-full' : 'refused', count)
+  }
+
+  #writePacket(at: number): void {
+    const bytes = totalBytesOf(this.#arena.view, at)
+    if (this.writeAlone(at, bytes)) this.#countReceived(1, bytes)
   }
 
   /** @returns 0, or the errno; on an error, `dropped` packets are counted as drops */

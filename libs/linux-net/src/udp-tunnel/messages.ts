@@ -1,6 +1,6 @@
-/** The messages between the main thread and the tunnel's worker thread. */
+/** The messages between the main thread and the tunnel's worker thread. The main thread sends only whole peer tables. */
+import type { ClusterErrorOptions } from '@cluster/prelude'
 import type { LinuxNetErrorCode } from '../errors.ts'
-import type { PeerTable } from './peer-table.ts'
 
 /** Given to the thread at its start. */
 export type TunnelThreadData = {
@@ -18,16 +18,7 @@ export type TunnelThreadData = {
 /** A message from the worker thread. */
 export type TunnelThreadMessage =
   | { readonly type: 'opened'; readonly device: string; readonly port: number; readonly wake: number }
-  | {
-      readonly type: 'failed'
-      readonly code: LinuxNetErrorCode
-      readonly message: string
-      readonly hint?: string
-      readonly cause?: unknown
-    }
-
-/** A message to the worker thread: the whole peer table. */
-export type TunnelTableMessage = { readonly type: 'peers'; readonly table: PeerTable }
+  | ({ readonly type: 'failed'; readonly code: LinuxNetErrorCode; readonly message: string } & ClusterErrorOptions)
 
 /** The indexes into `control`. */
 export const generationIndex = 0

@@ -1,17 +1,13 @@
 /** Opens the udp backend's tunnel, its data plane in a thread of its own. */
+
 import { closeSync, writeSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { parseIp4 } from '@cluster/subnet'
 import { LinuxNetError } from '../errors.ts'
 import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
 import { CounterBlock } from './counters.ts'
-import {
-  generationIndex,
-  stopIndex,
-  type TunnelTableMessage,
-  type TunnelThreadData,
-  type TunnelThreadMessage,
-} from './messages.ts'
-import { buildPeerTable, findBadPeer, parseAddress } from './peer-table.ts'
+import { generationIndex, stopIndex, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
+import { buildPeerTable, findBadPeer } from './peer-table.ts'
 
 type Opened = Extract<TunnelThreadMessage, { type: 'opened' }>
 
@@ -45,7 +41,7 @@ export async function openUdpTunnel(
   // Resolves once with what ended the thread, and never if it was asked to end.
   const failed = new Promise<Error>((resolve) => {
     worker.on('message', (message: TunnelThreadMessage) => {
-      if (message.type === 'failed') resolve(errorOf(message))
+      if (message.type === 'failed') resolve(new LinuxNetError(message.code, message.message, message))
     })
     worker.once('error', (cause) => resolve(ended('the thread of the udp tunnel failed', cause)))
     worker.once('exit', () => {
@@ -77,8 +73,7 @@ export async function openUdpTunnel(
   })
   const setPeers = (table: readonly UdpTunnelPeer[]): void => {
     refuseBadPeers(table)
-    const message: TunnelTableMessage = { type: 'peers', table: buildPeerTable(table, port) }
-    worker.postMessage(message)
+    worker.postMessage(buildPeerTable(table, port))
     wakeThread()
   }
   setPeers(peers)
@@ -106,7 +101,7 @@ function refuseBadPeers(peers: readonly UdpTunnelPeer[]): void {
 }
 
 function checkedAddress(text: string): number {
-  const address = parseAddress(text)
+  const address = parseIp4(text)
   if (address === undefined) throw badPeer(`not an IPv4 address: ${text}`)
   return address
 }
@@ -121,6 +116,3 @@ const ended = (message: string, cause?: unknown): LinuxNetError =>
     hint: 'open the tunnel again; a program that ships must have its worker file beside it',
     cause,
   })
-
-const errorOf = ({ code, message, hint, cause }: Extract<TunnelThreadMessage, { type: 'failed' }>): LinuxNetError =>
-  new LinuxNetError(code, message, { hint, cause })

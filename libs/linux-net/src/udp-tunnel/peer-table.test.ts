@@ -1,8 +1,9 @@
+import { parseIp4, parseNet4 } from '@cluster/subnet'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { buildPeerTable, findBadPeer, isSender, lookUpPeer, parseAddress, parsePrefix } from './peer-table.ts'
+import { buildPeerTable, findBadPeer, isSender, lookUpPeer } from './peer-table.ts'
 
-const address = (text: string): number => parseAddress(text) ?? Number.NaN
+const address = (text: string): number => parseIp4(text) ?? Number.NaN
 
 describe('lookUpPeer', () => {
   const table = buildPeerTable(
@@ -66,10 +67,10 @@ describe('isSender', () => {
 })
 
 it.each(['', '1.2.3', '1.2.3.4.5', '1.2.3.256', '1.2.3.x', '::1'])('%j is no address', (text) =>
-  expect(parseAddress(text)).toBeUndefined(),
+  expect(parseIp4(text)).toBeUndefined(),
 )
 it.each(['', '1.2.3.4', '1.2.3.4/', '1.2.3.4/33', '1.2.3/8', '1.2.3.4/-1'])('%j is no subnet', (text) =>
-  expect(parsePrefix(text)).toBeUndefined(),
+  expect(parseNet4(text)).toBeUndefined(),
 )
 it('names the peer that is none', () => {
   const bad = { subnet: '10.5.1.0/24', publicIp: 'machine-2' }

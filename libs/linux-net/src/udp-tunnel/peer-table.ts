@@ -2,6 +2,7 @@
  * Longest-prefix match from an address to a peer. Nested prefixes are flattened into disjoint ranges for a binary
  * search. The table consists of typed arrays, which are cheap to send to the worker thread.
  */
+import { parseIp4, parseNet4, size4 } from '@cluster/subnet'
 import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
 /** Addresses are unsigned 32-bit numbers. */
@@ -16,38 +17,18 @@ export type PeerTable = {
   readonly senders: Uint32Array
 }
 
-/** '10.78.0.2' as a number, `undefined` for anything else. */
-export function parseAddress(text: string): number | undefined {
-  const parts = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text)?.slice(1).map(Number)
-  if (parts === undefined || parts.some((part) => part > 255)) return undefined
-  return parts.reduce((address, part) => address * 256 + part, 0)
-}
-
-type Prefix = { readonly first: number; readonly length: number }
-
-/** Parses a prefix such as '10.5.34.0/24', and clears its host bits. */
-export function parsePrefix(text: string): Prefix | undefined {
-  const [, addressText = '', lengthText = ''] = /^([\d.]+)\/(\d{1,2})$/.exec(text) ?? []
-  const address = parseAddress(addressText)
-  const length = Number(lengthText)
-  if (address === undefined || lengthText === '' || length > 32) return undefined
-  return { first: address - (address % sizeOf(length)), length }
-}
-
-const sizeOf = (length: number): number => 2 ** (32 - length)
-
 /** The first peer with an invalid subnet or address, if any. */
 export const findBadPeer = (peers: readonly UdpTunnelPeer[]): UdpTunnelPeer | undefined =>
-  peers.find(({ subnet, publicIp }) => parsePrefix(subnet) === undefined || parseAddress(publicIp) === undefined)
+  peers.find(({ subnet, publicIp }) => parseNet4(subnet) === undefined || parseIp4(publicIp) === undefined)
 
 /** Builds the table from peers that `findBadPeer` has validated. If a subnet appears twice, the last peer wins. */
 export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: number): PeerTable {
   const prefixes = peers.flatMap(({ subnet }, peer) => {
-    const prefix = parsePrefix(subnet)
+    const prefix = parseNet4(subnet)
     return prefix === undefined ? [] : [{ ...prefix, peer }]
   })
   // Sort enclosing prefixes first, so that the stack always holds the prefixes that contain the current address.
-  prefixes.sort((one, other) => one.first - other.first || one.length - other.length)
+  prefixes.sort((one, other) => one.ip - other.ip || one.length - other.length)
   const ranges: { start: number; peer: number }[] = [{ start: 0, peer: -1 }]
   const begin = (start: number, peer: number): void => {
     const last = ranges.at(-1)
@@ -61,14 +42,14 @@ export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: num
       begin(inner.end, open.at(-1)?.peer ?? -1)
     }
   }
-  for (const { first, length, peer } of prefixes) {
+  for (const { ip: first, length, peer } of prefixes) {
     closeUntil(first)
     begin(first, peer)
-    open.push({ end: first + sizeOf(length), peer })
+    open.push({ end: first + size4(length), peer })
   }
   closeUntil(2 ** 32)
   const inSpace = ranges.filter(({ start }) => start < 2 ** 32)
-  const publicIps = Uint32Array.from(peers, ({ publicIp }) => parseAddress(publicIp) ?? 0)
+  const publicIps = Uint32Array.from(peers, ({ publicIp }) => parseIp4(publicIp) ?? 0)
   return {
     starts: Uint32Array.from(inSpace, ({ start }) => start),
     peers: Int32Array.from(inSpace, ({ peer }) => peer),

@@ -98,23 +98,15 @@ export async function loadSystem(): Promise<TunnelSystem> {
     throw unavailable('the library for calls into C (koffi) does not load', cause)
   })
   const library = koffi.load(null)
-  const open: (path: string, flags: number) => number = library.func('int open(const char *path, int flags)')
-  const close: (descriptor: number) => number = library.func('int close(int descriptor)')
-  const control: (descriptor: number, request: number, argument: number) => number = library.func(
-    'int ioctl(int descriptor, uint64_t request, uint64_t argument)',
-  )
-  const eventfd: (value: number, flags: number) => number = library.func('int eventfd(unsigned int value, int flags)')
-  const socket: (family: number, type: number, protocol: number) => number = library.func(
-    'int socket(int family, int type, int protocol)',
-  )
-  const bind: (descriptor: number, address: number, bytes: number) => number = library.func(
-    'int bind(int descriptor, uint64_t address, unsigned int bytes)',
-  )
-  const nameOf: (descriptor: number, address: number, bytes: number) => number = library.func(
-    'int getsockname(int descriptor, uint64_t address, uint64_t bytes)',
-  )
-  const setOption: (descriptor: number, level: number, option: number, value: number, bytes: number) => number =
-    library.func('int setsockopt(int descriptor, int level, int option, uint64_t value, unsigned int bytes)')
+  const declare = (prototype: string): ((...args: (number | string)[]) => number) => library.func(prototype)
+  const open = declare('int open(const char *path, int flags)')
+  const close = declare('int close(int descriptor)')
+  const control = declare('int ioctl(int descriptor, uint64_t request, uint64_t argument)')
+  const eventfd = declare('int eventfd(unsigned int value, int flags)')
+  const socket = declare('int socket(int family, int type, int protocol)')
+  const bind = declare('int bind(int descriptor, uint64_t address, unsigned int bytes)')
+  const nameOf = declare('int getsockname(int descriptor, uint64_t address, uint64_t bytes)')
+  const setOption = declare('int setsockopt(int descriptor, int level, int option, uint64_t value, unsigned int bytes)')
   const addressOf = (bytes: Uint8Array): number => Number(koffi.address(bytes))
 
   const failure = (code: LinuxNetErrorCode, what: string, hint: string): LinuxNetError => {
@@ -133,13 +125,11 @@ export async function loadSystem(): Promise<TunnelSystem> {
   return {
     errno: () => koffi.errno(),
     addressOf,
-    read: library.func('int64_t read(int descriptor, uint64_t bytes, uint64_t count)'),
-    writev: library.func('int64_t writev(int descriptor, uint64_t vectors, int count)'),
-    poll: library.func('int poll(uint64_t entries, uint64_t count, int timeout)'),
-    recvmmsg: library.func(
-      'int recvmmsg(int descriptor, uint64_t messages, unsigned int n, int flags, uint64_t timeout)',
-    ),
-    sendmmsg: library.func('int sendmmsg(int descriptor, uint64_t messages, unsigned int n, int flags)'),
+    read: declare('int64_t read(int descriptor, uint64_t bytes, uint64_t count)'),
+    writev: declare('int64_t writev(int descriptor, uint64_t vectors, int count)'),
+    poll: declare('int poll(uint64_t entries, uint64_t count, int timeout)'),
+    recvmmsg: declare('int recvmmsg(int descriptor, uint64_t messages, unsigned int n, int flags, uint64_t timeout)'),
+    sendmmsg: declare('int sendmmsg(int descriptor, uint64_t messages, unsigned int n, int flags)'),
     close: (descriptor) => void close(descriptor),
     createWake: () => {
       const descriptor = eventfd(0, openNonBlocking | openCloseOnExec)

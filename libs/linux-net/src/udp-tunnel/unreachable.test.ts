@@ -1,12 +1,12 @@
+import { parseIp4 } from '@cluster/subnet'
 import { describe, expect, it } from 'vitest'
 import { makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
 import { foldSum, sumWords } from './checksum.ts'
-import { parseAddress } from './peer-table.ts'
 import { unreachableBytesMax, writeUnreachable } from './unreachable.ts'
 
 const answerTo = (fields: PacketFields): Uint8Array => {
   const target = new Uint8Array(unreachableBytesMax)
-  const bytes = writeUnreachable(viewOf(target), 0, viewOf(makePacket(fields)), 0, parseAddress('10.5.1.0') ?? 0)
+  const bytes = writeUnreachable(viewOf(target), 0, viewOf(makePacket(fields)), 0, parseIp4('10.5.1.0') ?? 0)
   return target.subarray(0, bytes)
 }
 

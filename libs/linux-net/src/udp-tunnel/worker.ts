@@ -6,13 +6,7 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { LinuxNetError } from '../errors.ts'
 import { CounterBlock } from './counters.ts'
 import { DataPlane } from './data-plane.ts'
-import {
-  generationIndex,
-  stopIndex,
-  type TunnelTableMessage,
-  type TunnelThreadData,
-  type TunnelThreadMessage,
-} from './messages.ts'
+import { generationIndex, stopIndex, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
 import { buildPeerTable, type PeerTable } from './peer-table.ts'
 import { loadSystem } from './system.ts'
 
@@ -24,18 +18,12 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
     const device = system.openDevice(data.name, isBundling)
     try {
       const wake = system.createWake()
-      const plane = new DataPlane(system, new CounterBlock(data.counters), buildPeerTable([], 0), {
-        device: device.descriptor,
-        socket: socket.descriptor,
-        wake,
-        address,
-        isSenderChecked,
-        isBundling,
-        isUdpBundled: device.isUdpBundled,
-      })
-      const control = new Int32Array(data.control)
       let table = buildPeerTable([], 0)
-      // The main thread closes the eventfd: it is the one that may still write to it.
+      const descriptors = { device: device.descriptor, socket: socket.descriptor, wake }
+      const options = { ...descriptors, address, isSenderChecked, isBundling, isUdpBundled: device.isUdpBundled }
+      const plane = new DataPlane(system, new CounterBlock(data.counters), table, options)
+      const control = new Int32Array(data.control)
+      // The main thread closes the eventfd, because it may still write to it.
       say({ type: 'opened', device: device.name, port: socket.port, wake })
       plane.run({
         generation: () => Atomics.load(control, generationIndex),
@@ -57,10 +45,9 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
 function lastTable(): PeerTable | undefined {
   let table: PeerTable | undefined
   for (;;) {
-    const received: { message: TunnelTableMessage } | undefined =
-      parentPort === null ? undefined : receiveMessageOnPort(parentPort)
-    if (received === undefined) return table
-    table = received.message.table
+    const received = parentPort && receiveMessageOnPort(parentPort)
+    if (!received) return table
+    table = received.message
   }
 }
 
@@ -69,7 +56,7 @@ function failureOf(error: unknown): TunnelThreadMessage {
     return { type: 'failed', code: 'linux-net/tunnel-ended', message: 'the udp tunnel ended', cause: error }
   }
   const { code, message, hint, cause } = error
-  return { type: 'failed', code, message, ...(hint === undefined ? {} : { hint }), cause }
+  return { type: 'failed', code, message, hint, cause }
 }
 
 const say = (message: TunnelThreadMessage): void => parentPort?.postMessage(message)
