@@ -6,11 +6,14 @@
  * second list is needed because overlapping subnets of different lengths have different keys, so both creates can
  * succeed. The machine with the newer lease then gives way.
  */
+
 import { backoffMs, type Random } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import type { AllocationErrorCode } from './errors.ts'
+import type { Candidate } from './free-subnets.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
 import {
+  type AllocationPlan,
   findOlderOverlap,
   isOwn,
   type ListedLease,
@@ -70,13 +73,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly reason: string
     }
   /** Write our attributes to this key if it does not exist. Answer: `done` or `conflict`. */
-  | {
-      readonly kind: 'create'
-      readonly key: string
-      readonly subnet: Subnet
-      readonly ttlSeconds: number
-      readonly reason: string
-    }
+  | (Candidate & { readonly kind: 'create'; readonly ttlSeconds: number; readonly reason: string })
   /** Wait for this time. Answer: `done`. */
   | { readonly kind: 'pause'; readonly delayMs: number; readonly reason: string }
   /** Final: this machine has the subnet. */
@@ -89,12 +86,9 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly ttlSeconds?: number | undefined
     }
   /** Final: no subnet could be acquired. */
-  | {
-      readonly kind: 'failed'
-      readonly code: AllocationErrorCode
-      readonly message: string
-      readonly hint: string
-    }
+  | { readonly kind: 'failed'; readonly code: AllocationErrorCode; readonly message: string; readonly hint: string }
+
+type Acquired = Extract<AllocationStep, { readonly kind: 'acquired' }>
 
 /** The result of the last step. */
 export type AllocationAnswer<Listed extends ListedLease = ListedLease> =
@@ -115,24 +109,18 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
   /** Deletions of obsolete leases, deferred until there is a new one. */
   readonly obsolete: readonly AllocationStep<Listed>[]
   /** The created lease that the next list must confirm. */
-  readonly unconfirmed?: Extract<AllocationStep<Listed>, { readonly kind: 'acquired' }>
+  readonly unconfirmed?: Acquired
   readonly attempts: number
   readonly lost: readonly string[]
 }
 
 /** Starts an allocation. The first step is `list`. */
-export const beginAllocation = <Listed extends ListedLease>(
+export function beginAllocation<Listed extends ListedLease>(
   applicant: SubnetRequest,
-  policy: AllocationPolicy = defaultPolicy,
-): Allocation<Listed> => ({
-  step: { kind: 'list' },
-  applicant,
-  policy,
-  following: [],
-  obsolete: [],
-  attempts: 0,
-  lost: [],
-})
+  policy = defaultPolicy,
+): Allocation<Listed> {
+  return { step: { kind: 'list' }, applicant, policy, following: [], obsolete: [], attempts: 0, lost: [] }
+}
 
 /** Whether nothing is left to do. */
 export const isFinished = ({ step }: Allocation): boolean => step.kind === 'acquired' || step.kind === 'failed'
@@ -195,9 +183,7 @@ const settled = <Listed extends ListedLease>(
   end: AllocationStep<Listed>,
 ): Allocation<Listed> => follow({ ...allocation, following: [...allocation.obsolete, end], obsolete: [] })
 
-function lastStep<Listed extends ListedLease>(
-  outcome: ReturnType<typeof planAllocation<Listed>>['outcome'],
-): AllocationStep<Listed> {
+function lastStep<Listed extends ListedLease>(outcome: AllocationPlan<Listed>['outcome']): AllocationStep<Listed> {
   switch (outcome.kind) {
     case 'adopt': {
       // A reservation stays without a TTL.
@@ -215,29 +201,18 @@ function lastStep<Listed extends ListedLease>(
   }
 }
 
-const failed = (code: AllocationErrorCode, message: string, hint: string): AllocationStep<never> => ({
-  kind: 'failed',
-  code,
-  message,
-  hint,
-})
+function failed(code: AllocationErrorCode, message: string, hint: string): AllocationStep<never> {
+  return { kind: 'failed', code, message, hint }
+}
 
-const acquired = (
-  how: 'adopted' | 'created',
-  { key, subnet }: { readonly key: string; readonly subnet: Subnet },
-  ttlSeconds: number | undefined,
-): Extract<AllocationStep<never>, { readonly kind: 'acquired' }> => ({
-  kind: 'acquired',
-  how,
-  key,
-  subnet,
-  ttlSeconds,
-})
+function acquired(how: Acquired['how'], { key, subnet }: Candidate, ttlSeconds: number | undefined): Acquired {
+  return { kind: 'acquired', how, key, subnet, ttlSeconds }
+}
 
 /** Confirms a created lease, unless an older lease of another machine overlaps it. */
 function confirm<Listed extends ListedLease>(
   { unconfirmed: _, ...allocation }: Allocation<Listed>,
-  created: Extract<AllocationStep<Listed>, { readonly kind: 'acquired' }>,
+  created: Acquired,
   listing: Listing<Listed>,
   random: Random,
 ): Allocation<Listed> {

@@ -73,18 +73,10 @@ export function backendOptions(
 }
 
 function unknownType(written: string, type: string): Result<never, ConfigProblem> {
-  const hint = `set Backend.Type to one of ${backendTypes.join(', ')}`
-  if (elsewhere.includes(type))
-    return err({
-      kind: 'bad-backend',
-      message: `backend type ${type} is known to flanneld, but not offered here`,
-      hint,
-    })
-  return err({
-    kind: 'bad-backend',
-    message: `unknown backend type: ${written === '' ? '(none given)' : excerpt(written)}`,
-    hint,
-  })
+  const message = elsewhere.includes(type)
+    ? `backend type ${type} is known to flanneld, but not offered here`
+    : `unknown backend type: ${written === '' ? '(none given)' : excerpt(written)}`
+  return err({ kind: 'bad-backend', message, hint: `set Backend.Type to one of ${backendTypes.join(', ')}` })
 }
 
 /** Reads options by case-insensitive name. `finish` returns the first error, if there was one. */

@@ -5,8 +5,19 @@
  */
 import { isJsonObject, type JsonObject } from '@cluster/go-text'
 import { err, excerpt, nearestWord, ok, type Result } from '@cluster/prelude'
-import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
-import { net4, parseIp4, parseIp6, parseNet4, parseNet6, toIp6, unsetIp4 } from './ip-net.ts'
+import {
+  type Ip4,
+  type Ip6,
+  type Net4,
+  type Net6,
+  net4,
+  parseIp4,
+  parseIp6,
+  parseNet4,
+  parseNet6,
+  toIp6,
+  unsetIp4,
+} from './ip-net.ts'
 import { findJsonFault, lineAndColumn } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, jsonMembers, knownMembers, nameAmong, parseJson } from './json-text.ts'
 import { unquoted } from './lease.ts'
@@ -62,64 +73,50 @@ const unset: ConfigMembers = {
 /** Parses one field. An invalid address stops parsing at once; a wrong JSON type is reported only at the end. */
 type Reader = (members: ConfigMembers, text: string, name: string) => Result<ConfigMembers, ConfigProblem>
 
+const readAddress =
+  (family: 'ipv4' | 'ipv6', field: 'network' | 'subnetMin' | 'subnetMax', example: string): Reader =>
+  (members, text, name) => {
+    const [parseNet, parseIp] = family === 'ipv4' ? [parseNet4, parseIp4] : [parseNet6, parseIp6]
+    const value = (field === 'network' ? parseNet : parseIp)(unquoted(text))
+    if (value === undefined) return (field === 'network' ? badCidr : badIp)(name, text, example)
+    return ok({ ...members, [family]: { ...members[family], [field]: value } })
+  }
+
+/** Digits only, below 2^64; `null` changes nothing. */
+const readLength =
+  (family: 'ipv4' | 'ipv6'): Reader =>
+  (members, text, name) => {
+    if (text === 'null') return ok(members)
+    if (!/^\d{1,20}$/.test(text) || BigInt(text) >= 1n << 64n) return badType(name, text, 'a whole number in digits')
+    return ok({ ...members, [family]: { ...members[family], subnetLength: Number(text) } })
+  }
+
+const readSwitch =
+  (field: 'enableIpv4' | 'enableIpv6' | 'enableNftables'): Reader =>
+  (members, text, name) => {
+    if (text === 'null') return ok(members)
+    if (text !== 'true' && text !== 'false') return badType(name, text, 'true or false')
+    return ok({ ...members, [field]: text === 'true' })
+  }
+
 const readers: Readonly<Record<string, Reader>> = {
-  Network: (members, text) => {
-    const network = parseNet4(unquoted(text))
-    if (network === undefined) return badCidr('Network', text, '10.5.0.0/16')
-    return ok({ ...members, ipv4: { ...members.ipv4, network } })
-  },
-  SubnetMin: (members, text) => {
-    const subnetMin = parseIp4(unquoted(text))
-    return subnetMin === undefined
-      ? badIp('SubnetMin', text, '10.5.1.0')
-      : ok({ ...members, ipv4: { ...members.ipv4, subnetMin } })
-  },
-  SubnetMax: (members, text) => {
-    const subnetMax = parseIp4(unquoted(text))
-    return subnetMax === undefined
-      ? badIp('SubnetMax', text, '10.5.255.0')
-      : ok({ ...members, ipv4: { ...members.ipv4, subnetMax } })
-  },
-  SubnetLen: (members, text, name) => {
-    const subnetLength = readLength(text, members.ipv4.subnetLength)
-    return subnetLength === undefined
-      ? badType(name, text, 'a whole number in digits')
-      : ok({ ...members, ipv4: { ...members.ipv4, subnetLength } })
-  },
+  Network: readAddress('ipv4', 'network', '10.5.0.0/16'),
+  SubnetMin: readAddress('ipv4', 'subnetMin', '10.5.1.0'),
+  SubnetMax: readAddress('ipv4', 'subnetMax', '10.5.255.0'),
+  SubnetLen: readLength('ipv4'),
   Backend: (members, text) => ok({ ...members, backendText: text }),
 }
 
-const ipv6Readers: Readonly<Record<string, Reader>> = {
-  EnableIPv4: (members, text, name) => readSwitch(members, 'enableIpv4', text, name),
-  EnableIPv6: (members, text, name) => readSwitch(members, 'enableIpv6', text, name),
-  IPv6Network: (members, text) => {
-    const network = parseNet6(unquoted(text))
-    if (network === undefined) return badCidr('IPv6Network', text, 'fc00:5::/48')
-    return ok({ ...members, ipv6: { ...members.ipv6, network } })
-  },
-  IPv6SubnetMin: (members, text) => {
-    const subnetMin = parseIp6(unquoted(text))
-    return subnetMin === undefined
-      ? badIp('IPv6SubnetMin', text, 'fc00:5:0:1::')
-      : ok({ ...members, ipv6: { ...members.ipv6, subnetMin } })
-  },
-  IPv6SubnetMax: (members, text) => {
-    const subnetMax = parseIp6(unquoted(text))
-    return subnetMax === undefined
-      ? badIp('IPv6SubnetMax', text, 'fc00:5:0:ff::')
-      : ok({ ...members, ipv6: { ...members.ipv6, subnetMax } })
-  },
-  IPv6SubnetLen: (members, text, name) => {
-    const subnetLength = readLength(text, members.ipv6.subnetLength)
-    return subnetLength === undefined
-      ? badType(name, text, 'a whole number in digits')
-      : ok({ ...members, ipv6: { ...members.ipv6, subnetLength } })
-  },
+const ipv6Readers: typeof readers = {
+  EnableIPv4: readSwitch('enableIpv4'),
+  EnableIPv6: readSwitch('enableIpv6'),
+  IPv6Network: readAddress('ipv6', 'network', 'fc00:5::/48'),
+  IPv6SubnetMin: readAddress('ipv6', 'subnetMin', 'fc00:5:0:1::'),
+  IPv6SubnetMax: readAddress('ipv6', 'subnetMax', 'fc00:5:0:ff::'),
+  IPv6SubnetLen: readLength('ipv6'),
 }
 
-const nftablesReaders: Readonly<Record<string, Reader>> = {
-  EnableNFTables: (members, text, name) => readSwitch(members, 'enableNftables', text, name),
-}
+const nftablesReaders: typeof readers = { EnableNFTables: readSwitch('enableNftables') }
 
 /** Parses the fields that the profile knows, and ignores the others. */
 export function readMembers(text: string, rules: ProfileRules): Result<ConfigMembers, ConfigProblem> {
@@ -184,23 +181,6 @@ export function readBackend(
     else if (type !== null) return badBackend(`its Type must be a string, found ${excerpt(typeText)}`)
   }
   return ok({ backendType, backend: value })
-}
-
-function readSwitch(
-  members: ConfigMembers,
-  field: 'enableIpv4' | 'enableIpv6' | 'enableNftables',
-  text: string,
-  name: string,
-): Result<ConfigMembers, ConfigProblem> {
-  if (text === 'null') return ok(members)
-  if (text !== 'true' && text !== 'false') return badType(name, text, 'true or false')
-  return ok({ ...members, [field]: text === 'true' })
-}
-
-/** Digits only, below 2^64; `null` changes nothing. */
-function readLength(text: string, before: number): number | undefined {
-  if (text === 'null') return before
-  return /^\d{1,20}$/.test(text) && BigInt(text) < 1n << 64n ? Number(text) : undefined
 }
 
 const badJson = (

@@ -33,16 +33,18 @@ export function renderDockerOptions(
 ): Result<string, { readonly message: string; readonly hint: string }> {
   // The script sources the file, so its values override the environment.
   const variable = (name: string): string => variables?.get(name) ?? environment[name] ?? ''
-  if (variable('FLANNEL_SUBNET') === '')
-    return err({
-      message: 'FLANNEL_SUBNET is missing: no subnet is known for the containers',
-      hint: 'start flanneld, which writes it',
-    })
-  const wrong = findWrongValue(variable)
-  if (wrong !== undefined) return err(wrong)
+  if (variable('FLANNEL_SUBNET') === '') {
+    const message = 'FLANNEL_SUBNET is missing: no subnet is known for the containers'
+    return err({ message, hint: 'start flanneld, which writes it' })
+  }
+  // Docker, or the shell that reads its options, would use an invalid value unchecked.
+  for (const [name, isValid, expected] of variableRules) {
+    const text = variable(name)
+    if (text === '' || isValid(text) || (withoutIpMasq && name === 'FLANNEL_IPMASQ')) continue
+    return err({ message: `Invalid value of ${name}: ${excerpt(text)}`, hint: `it must be ${expected}` })
+  }
   const ipMasq = variable('FLANNEL_IPMASQ')
-  if (!withoutIpMasq && ipMasq !== '' && ipMasq !== 'true' && ipMasq !== 'false')
-    return err({ message: `Invalid value of FLANNEL_IPMASQ: ${excerpt(ipMasq)}`, hint: 'it must be true or false' })
+
   const options = new Map<string, string>()
   for (const [name, value] of [...Object.entries(environment), ...(variables ?? [])])
     if (`${name}=${value ?? ''}`.includes('DOCKER_OPT_')) options.set(name, value ?? '')
@@ -61,23 +63,12 @@ export function renderDockerOptions(
   return ok(lines.map((line) => `${line}\n`).join(''))
 }
 
-/** Finds the first invalid value. Docker, or the shell that reads its options, would use it unchecked. */
-function findWrongValue(
-  variable: (name: string) => string,
-): { readonly message: string; readonly hint: string } | undefined {
-  const isSubnet = (text: string): boolean => parseNet4(text) !== undefined
-  const isMtu = (text: string): boolean => /^[1-9]\d{0,4}$/.test(text)
-  const rules = [
-    ['FLANNEL_SUBNET', isSubnet, 'an address and a length, such as 10.5.34.1/24'],
-    ['FLANNEL_MTU', isMtu, 'a whole number, such as 1450'],
-  ] as const
-  for (const [name, is, expected] of rules) {
-    const text = variable(name)
-    if (text !== '' && !is(text))
-      return { message: `Invalid value of ${name}: ${excerpt(text)}`, hint: `it must be ${expected}` }
-  }
-  return undefined
-}
+/** The variables that become options of docker, with a check and a description of a valid value. */
+const variableRules: readonly (readonly [name: string, isValid: (text: string) => boolean, expected: string])[] = [
+  ['FLANNEL_SUBNET', (text) => parseNet4(text) !== undefined, 'an address and a length, such as 10.5.34.1/24'],
+  ['FLANNEL_MTU', (text) => /^[1-9]\d{0,4}$/.test(text), 'a whole number, such as 1450'],
+  ['FLANNEL_IPMASQ', (text) => text === 'true' || text === 'false', 'true or false'],
+]
 
 /** The names of the containers' bridge and network. */
 export type ContainerNetwork = {

@@ -1,6 +1,7 @@
 /** Finds the free subnets of a network, and picks one at random. Source: docs/rules/flannel.md §3, step 5. */
+
 import type { Random } from '@cluster/prelude'
-import { net4, net6, size4, size6, toIp4, toIp6 } from './ip-net.ts'
+import { type Net4, type Net6, net4, net6, toIp4, toIp6 } from './ip-net.ts'
 import { type Subnet, subnetKey } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
 
@@ -17,64 +18,35 @@ export type Candidate = { readonly subnet: Subnet; readonly key: string }
  */
 export function pickFreeSubnet(config: NetworkConfig, taken: readonly Subnet[], random: Random): Candidate | undefined {
   const { enableIpv4, ipv6 } = config
-  const ip4 = enableIpv4 ? drawOne(freeIpv4(config, taken), random) : undefined
-  const ip6 = ipv6 === undefined ? undefined : drawOne(freeIpv6(ipv6, taken), random)
-  if ((enableIpv4 && ip4 === undefined) || (ipv6 !== undefined && ip6 === undefined)) return undefined
-  const as = (net4Of: typeof net4, net6Of: typeof net6): Subnet => ({
-    ...(ip4 === undefined ? {} : { v4: net4Of(toIp4(Number(ip4)), config.subnetLength) }),
-    ...(ip6 === undefined || ipv6 === undefined ? {} : { v6: net6Of(toIp6(ip6), ipv6.subnetLength) }),
-  })
-  const subnet = as(net4, net6)
-  if (subnet.v4 === undefined && subnet.v6 === undefined) return undefined
-  const asWritten = as(
-    (ip, length) => ({ ip, length }),
-    (ip, length) => ({ ip, length }),
-  )
-  return { subnet, key: subnetKey(asWritten) }
+  const draw = (free: readonly bigint[]) => free[Math.floor(random.next() * free.length)]
+  const [taken4, taken6] = [taken.flatMap(({ v4 }) => v4 ?? []), taken.flatMap(({ v6 }) => v6 ?? [])]
+  const ip4 = enableIpv4 ? draw(lowestFree(32, config, taken4)) : undefined
+  const ip6 = ipv6 && draw(lowestFree(128, ipv6, taken6))
+  const v4 = ip4 === undefined ? undefined : { ip: toIp4(Number(ip4)), length: config.subnetLength }
+  const v6 = ip6 === undefined ? undefined : ipv6 && { ip: toIp6(ip6), length: ipv6.subnetLength }
+  if ((enableIpv4 && !v4) || (ipv6 && !v6) || (!v4 && !v6)) return undefined
+  const subnet = { ...(v4 && { v4: net4(v4.ip, v4.length) }), ...(v6 && { v6: net6(v6.ip, v6.length) }) }
+  return { subnet, key: subnetKey({ v4, v6 }) }
 }
 
-const drawOne = (free: readonly bigint[], random: Random): bigint | undefined =>
-  free[Math.floor(random.next() * free.length)]
+/** The first addresses of the lowest and the highest subnet, and the prefix length of each subnet. */
+type SubnetBounds = {
+  readonly subnetMin: number | bigint
+  readonly subnetMax: number | bigint
+  readonly subnetLength: number
+}
 
-const freeIpv4 = ({ subnetMin, subnetMax, subnetLength }: NetworkConfig, taken: readonly Subnet[]): readonly bigint[] =>
-  lowestFree({
-    min: BigInt(subnetMin),
-    max: BigInt(subnetMax),
-    size: BigInt(size4(subnetLength)),
-    taken: taken.flatMap(({ v4 }) =>
-      v4 === undefined ? [] : [{ start: BigInt(v4.ip), end: BigInt(v4.ip) + BigInt(size4(v4.length)) }],
-    ),
-  })
-
-const freeIpv6 = (
-  { subnetMin, subnetMax, subnetLength }: NonNullable<NetworkConfig['ipv6']>,
-  taken: readonly Subnet[],
-): readonly bigint[] =>
-  lowestFree({
-    min: subnetMin,
-    max: subnetMax,
-    size: size6(subnetLength),
-    taken: taken.flatMap(({ v6 }) => (v6 === undefined ? [] : [{ start: v6.ip, end: v6.ip + size6(v6.length) }])),
-  })
-
-/** Addresses from `start` up to, not including, `end`. */
-type Range = { readonly start: bigint; readonly end: bigint }
-
-/** First addresses of the lowest free subnets, from `min` in steps of `size` up to `max`. One pass over the leases. */
-export function lowestFree({
-  min,
-  max,
-  size,
-  taken,
+/** The first addresses of the lowest free subnets, in one pass over the leases. @param bits the size of an address */
+export function lowestFree(
+  bits: 32 | 128,
+  bounds: SubnetBounds,
+  taken: readonly (Net4 | Net6)[],
   countMax = candidatesMax,
-}: {
-  readonly min: bigint
-  readonly max: bigint
-  readonly size: bigint
-  readonly taken: readonly Range[]
-  readonly countMax?: number
-}): readonly bigint[] {
-  const ranges = [...taken].sort((one, other) => (one.start < other.start ? -1 : one.start > other.start ? 1 : 0))
+): readonly bigint[] {
+  const sizeOf = (length: number): bigint => 1n << BigInt(bits - length)
+  const [min, max, size] = [BigInt(bounds.subnetMin), BigInt(bounds.subnetMax), sizeOf(bounds.subnetLength)]
+  const ranges = taken.map(({ ip, length }) => ({ start: BigInt(ip), end: BigInt(ip) + sizeOf(length) }))
+  ranges.sort((one, other) => Number(one.start - other.start))
   const free: bigint[] = []
   let index = 0
   // The highest end of the ranges that begin before the subnet in question ends.

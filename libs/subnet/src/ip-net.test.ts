@@ -16,8 +16,6 @@ import {
   parseIp6,
   parseNet4,
   parseNet6,
-  sameNet4,
-  sameNet6,
   toIp4,
   toIp6,
 } from './ip-net.ts'
@@ -141,12 +139,7 @@ describe('networks', () => {
         },
       ),
     ))
-  it('are the same with the same address and length', () => {
-    expect(sameNet4(parseNet4('10.1.0.0/16'), parseNet4('10.1.9.9/16'))).toBe(true)
-    expect(sameNet4(parseNet4('10.1.0.0/16'), parseNet4('10.1.0.0/17'))).toBe(false)
-    expect(sameNet6(parseNet6('fc00::/48'), undefined)).toBe(false)
-    expect(sameNet6(undefined, undefined)).toBe(true)
-  })
+
   it('wraps numbers around', () => {
     expect(formatIp4(toIp4(2 ** 32 + 1))).toBe('0.0.0.1')
     expect(formatIp4(toIp4(-1))).toBe('255.255.255.255')

@@ -62,14 +62,6 @@ export const overlap4 = (one: Net4, other: Net4): boolean =>
 export const overlap6 = (one: Net6, other: Net6): boolean =>
   one.length <= other.length ? contains6(one, other.ip) : contains6(other, one.ip)
 
-/** Whether the two are the same network. */
-export const sameNet4 = (one: Net4 | undefined, other: Net4 | undefined): boolean =>
-  one?.ip === other?.ip && one?.length === other?.length
-
-/** Whether the two are the same network. */
-export const sameNet6 = (one: Net6 | undefined, other: Net6 | undefined): boolean =>
-  one?.ip === other?.ip && one?.length === other?.length
-
 /** The address of a dotted quad, or of an IPv4-mapped IPv6 address (`::ffff:10.3.5.0`); `undefined` for other text. */
 export function parseIp4(text: string): Ip4 | undefined {
   const dotted = parseDotted(text)
@@ -131,21 +123,10 @@ function parseGroups(text: string): Ip6 | undefined {
 export function formatIp6(ip: Ip6): string {
   if (ip >> 32n === 0xffffn) return `::ffff:${formatIp4(toIp4(Number(BigInt.asUintN(32, ip))))}`
   const groups = Array.from({ length: 8 }, (_, index) => BigInt.asUintN(16, ip >> BigInt(16 * (7 - index))))
-  const zeros = longestZeros(groups)
-  const text = (part: readonly bigint[]): string => part.map((group) => group.toString(16)).join(':')
-  if (zeros.length < 2) return text(groups)
-  return `${text(groups.slice(0, zeros.start))}::${text(groups.slice(zeros.start + zeros.length))}`
-}
-
-/** The first of the longest runs of zero groups. */
-function longestZeros(groups: readonly bigint[]): { readonly start: number; readonly length: number } {
-  let longest = { start: 0, length: 0 }
-  let start = 0
-  groups.forEach((group, index) => {
-    if (group !== 0n) start = index + 1
-    else if (index + 1 - start > longest.length) longest = { start, length: index + 1 - start }
-  })
-  return longest
+  const text = `:${groups.map((group) => group.toString(16)).join(':')}:`
+  // The sort is stable, so of equally long runs of zero groups the first is shortened.
+  const [longest] = (text.match(/:(?:0:){2,}/g) ?? []).toSorted((one, other) => other.length - one.length)
+  return (longest === undefined ? text : text.replace(longest, '::')).replace(/^:(?!:)|(?<!:):$/g, '')
 }
 
 /** `10.5.34.0/24` as a network; host bits are dropped, `10.5.34.1/24` is the same network. */

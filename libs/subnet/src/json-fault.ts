@@ -43,10 +43,7 @@ export function findJsonFault(text: string): JsonFault | undefined {
   const expected = wrongQuote < 0 ? stop.expected : 'a double quote'
   if (at >= text.length) return { text: `${lineAndColumn(text, at)}: expected ${expected}, found the end of the text` }
   const hint = remedies.find(([words]) => words.test(found))?.[1]
-  return {
-    text: `${lineAndColumn(text, at)}: expected ${expected}, found ${named(found)}`,
-    hint,
-  }
+  return { text: `${lineAndColumn(text, at)}: expected ${expected}, found ${named(found)}`, hint }
 }
 
 /** Describes a character, with its code point unless it is printable ASCII. */

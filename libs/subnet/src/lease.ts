@@ -2,9 +2,25 @@
  * Leases in the original flannel's format: a key and a JSON value below `PREFIX/subnets` (docs/rules/flannel.md §1).
  * Parsing is stricter here: the whole key must be a subnet.
  */
+
 import { isJsonObject, type JsonObject, type JsonValue, renderGoJson } from '@cluster/go-text'
-import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
-import { formatIp4, formatIp6, net4, net6, overlap4, overlap6, parseIp4, parseIp6, unsetIp4 } from './ip-net.ts'
+import {
+  formatIp4,
+  formatIp6,
+  formatNet4,
+  formatNet6,
+  type Ip4,
+  type Ip6,
+  type Net4,
+  type Net6,
+  net4,
+  net6,
+  overlap4,
+  overlap6,
+  parseIp4,
+  parseIp6,
+  unsetIp4,
+} from './ip-net.ts'
 import { findJsonFault } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, knownMembers, parseJson } from './json-text.ts'
 
@@ -72,10 +88,7 @@ export const sameSubnet = (one: Subnet, other: Subnet): boolean => subnetKey(one
 
 /** `10.5.34.0/24`, with IPv6 `10.5.34.0/24 and fc00:0:0:3::/64`: for people. */
 export const describeSubnet = ({ v4, v6 }: Subnet): string =>
-  [
-    ...(v4 === undefined ? [] : [`${formatIp4(v4.ip)}/${v4.length}`]),
-    ...(v6 === undefined ? [] : [`${formatIp6(v6.ip)}/${v6.length}`]),
-  ].join(' and ')
+  [v4 && formatNet4(v4), v6 && formatNet6(v6)].filter((text) => text !== undefined).join(' and ')
 
 /** Encodes the value of a lease exactly as the original flannel does: same field order, same escapes. */
 export function encodeAttributes(attributes: LeaseAttributes): string {
@@ -113,12 +126,7 @@ function plainAttributes(text: string, value: JsonObject): LeaseAttributes | und
   const { PublicIP: ip4, PublicIPv6: ip6 = null, BackendType: backendType = '', BackendData, BackendV6Data } = value
   const publicIp = typeof ip4 === 'string' && !ip4.includes(':') ? parseIp4(ip4) : undefined
   if (publicIp === undefined || ip6 !== null || typeof backendType !== 'string') return undefined
-  return {
-    publicIp,
-    backendType,
-    backendData: BackendData,
-    backendV6Data: BackendV6Data,
-  }
+  return { publicIp, backendType, backendData: BackendData, backendV6Data: BackendV6Data }
 }
 
 const isPlainName = (text: string, name: string): boolean =>
@@ -176,14 +184,10 @@ export type LeaseFault =
 export type LeaseReading =
   | { readonly kind: 'lease'; readonly lease: Lease & { readonly key: string } }
   /** The key is a subnet, but the value is invalid. The subnet may be in use, so it must not be allocated. */
-  | {
-      readonly kind: 'blocked'
-      readonly key: string
-      readonly subnet: Subnet
-      readonly fault: LeaseFault
-      readonly reason: string
-    }
-  | { readonly kind: 'junk'; readonly key: string; readonly fault: LeaseFault; readonly reason: string }
+  | (InvalidEntry & { readonly kind: 'blocked'; readonly subnet: Subnet })
+  | (InvalidEntry & { readonly kind: 'junk' })
+
+type InvalidEntry = { readonly key: string; readonly fault: LeaseFault; readonly reason: string }
 
 function keyFaultOf(key: string): { readonly fault: LeaseFault; readonly reason: string } {
   const prefix = /^[\d.]+-(\d+)$/.exec(key)?.[1]
@@ -216,8 +220,5 @@ export function readLease(entry: {
   }
   if (!/^[\w.-]{0,64}$/.test(attributes.backendType))
     return blocked('backend-type', 'its BackendType is no name of a backend')
-  return {
-    kind: 'lease',
-    lease: { key, subnet, attributes, ttlSeconds },
-  }
+  return { kind: 'lease', lease: { key, subnet, attributes, ttlSeconds } }
 }

@@ -103,12 +103,5 @@ function parseUnder(text: string, rules: ProfileRules): Result<NetworkConfig, Co
   if (!ipv6.ok) return ipv6
   const backend = readBackend(backendText)
   if (!backend.ok) return backend
-  return ok({
-    enableIpv4,
-    ...ipv4.value,
-    ipv6: ipv6.value,
-    enableNftables,
-    ...backend.value,
-    backendText,
-  })
+  return ok({ enableIpv4, ...ipv4.value, ipv6: ipv6.value, enableNftables, ...backend.value, backendText })
 }

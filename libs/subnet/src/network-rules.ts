@@ -4,8 +4,7 @@
  */
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ConfigProblem, FamilyMembers, ProfileRules } from './config-members.ts'
-import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
-import { formatIp4, formatIp6, toIp4, toIp6 } from './ip-net.ts'
+import { formatIp4, formatIp6, type Ip4, type Ip6, type Net4, type Net6, toIp4, toIp6 } from './ip-net.ts'
 
 /** The names and limits of an address family. */
 type Family = {
@@ -17,43 +16,25 @@ type Family = {
   readonly usualUpTo: number
 }
 
-const ipv4: Family = {
-  bits: 32,
-  prefix: '',
-  format: (ip) => formatIp4(toIp4(Number(ip))),
-  usual: 24,
-  usualUpTo: 22,
-}
+const ipv4: Family = { bits: 32, prefix: '', format: (ip) => formatIp4(asIp4(ip)), usual: 24, usualUpTo: 22 }
 
 const ipv6: Family = { bits: 128, prefix: 'IPv6', format: (ip) => formatIp6(toIp6(ip)), usual: 64, usualUpTo: 62 }
 
+const asIp4 = (ip: bigint): Ip4 => toIp4(Number(ip))
+
 type Numbers = FamilyMembers<{ readonly ip: bigint; readonly length: number }, bigint>
 
+type Ipv4Members = FamilyMembers<Net4, Ip4>
+
 /** Validates the IPv4 settings, and fills in defaults. */
-export function validateIpv4(
-  members: FamilyMembers<Net4, Ip4>,
-  rules: ProfileRules,
-): Result<FamilyMembers<Net4, Ip4>, ConfigProblem> {
-  const { network, subnetLength, subnetMin, subnetMax } = members
+export function validateIpv4(members: Ipv4Members, rules: ProfileRules): Result<Ipv4Members, ConfigProblem> {
+  const { network } = members
   if (rules.needsNetwork && network.ip === 0 && network.length === 0) return noNetwork('Network', '10.5.0.0/16')
-  const ruled = validateFamily(
-    {
-      network: { ip: BigInt(network.ip), length: network.length },
-      subnetLength,
-      subnetMin: BigInt(subnetMin),
-      subnetMax: BigInt(subnetMax),
-    },
-    ipv4,
-    rules,
-  )
+  const bounds = { subnetMin: BigInt(members.subnetMin), subnetMax: BigInt(members.subnetMax) }
+  const ruled = validateFamily({ ...members, ...bounds, network: { ...network, ip: BigInt(network.ip) } }, ipv4, rules)
   if (!ruled.ok) return ruled
-  const { value } = ruled
-  return ok({
-    network,
-    subnetLength: value.subnetLength,
-    subnetMin: toIp4(Number(value.subnetMin)),
-    subnetMax: toIp4(Number(value.subnetMax)),
-  })
+  const { subnetLength, subnetMin, subnetMax } = ruled.value
+  return ok({ network, subnetLength, subnetMin: asIp4(subnetMin), subnetMax: asIp4(subnetMax) })
 }
 
 /** Validates the IPv6 settings, and fills in defaults. */

@@ -4,9 +4,18 @@
  * own lease for overlaps. If two leases overlap, the older one wins.
  */
 import type { Random } from '@cluster/prelude'
-import { type Candidate, pickFreeSubnet } from './free-subnets.ts'
-import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
-import { formatIp4, formatIp6, isMachineAddress, net4, net6, toIp4, toIp6 } from './ip-net.ts'
+import { pickFreeSubnet } from './free-subnets.ts'
+import {
+  formatIp4,
+  formatIp6,
+  type Ip4,
+  type Ip6,
+  isMachineAddress,
+  type Net4,
+  type Net6,
+  net4,
+  net6,
+} from './ip-net.ts'
 import { describeSubnet, type Lease, type Subnet, sameSubnet, subnetKey, subnetsOverlap } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
 
@@ -85,26 +94,17 @@ export function planAllocation<Listed extends ListedLease>(
     const reason = `subnet ${describeSubnet(only)} is no longer free for ${owner}`
     return { deletions: [], outcome: { kind: 'taken', subnet: only, reason } }
   }
-  return { deletions, outcome: drawn(pickFreeSubnet(config, taken, random), config, taken.length) }
-}
-
-function drawn(
-  candidate: Candidate | undefined,
-  config: NetworkConfig,
-  count: number,
-): AllocationPlan<never>['outcome'] {
+  const candidate = pickFreeSubnet(config, taken, random)
+  const range = describeRange(config)
   if (candidate === undefined) {
-    const reason = `no subnet in the range ${describeRange(config)} is free of the ${count} that are leased`
-    return { kind: 'out-of-subnets', reason }
+    const reason = `no subnet in the range ${range} is free of the ${taken.length} that are leased`
+    return { deletions, outcome: { kind: 'out-of-subnets', reason } }
   }
-  return { kind: 'create', ...candidate, reason: `Picking subnet in range ${describeRange(config)}` }
+  return { deletions, outcome: { kind: 'create', ...candidate, reason: `Picking subnet in range ${range}` } }
 }
 
 /** Whether the lease belongs to the machine that asks. */
-export const isOwn = (
-  { config, publicIp, publicIpv6 }: Pick<SubnetRequest, 'config' | 'publicIp' | 'publicIpv6'>,
-  { attributes }: Pick<Lease, 'attributes'>,
-): boolean =>
+export const isOwn = ({ config, publicIp, publicIpv6 }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4
     ? attributes.publicIp === publicIp && publicIp !== 0
     : publicIpv6 !== undefined && attributes.publicIpv6 === publicIpv6
@@ -186,8 +186,7 @@ const describeOwner = ({ config, publicIp, publicIpv6 }: SubnetRequest): string 
   config.enableIpv4 || publicIpv6 === undefined ? formatIp4(publicIp) : formatIp6(publicIpv6)
 
 function describeRange({ enableIpv4, subnetMin, subnetMax, ipv6 }: NetworkConfig): string {
-  const range4 = enableIpv4 ? [`${formatIp4(toIp4(subnetMin))} ... ${formatIp4(toIp4(subnetMax))}`] : []
-  const range6 =
-    ipv6 === undefined ? [] : [`${formatIp6(toIp6(ipv6.subnetMin))} ... ${formatIp6(toIp6(ipv6.subnetMax))}`]
+  const range4 = enableIpv4 ? [`${formatIp4(subnetMin)} ... ${formatIp4(subnetMax)}`] : []
+  const range6 = ipv6 === undefined ? [] : [`${formatIp6(ipv6.subnetMin)} ... ${formatIp6(ipv6.subnetMax)}`]
   return [...range4, ...range6].join(' and ')
 }

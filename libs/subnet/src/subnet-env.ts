@@ -3,8 +3,18 @@
  * Container runtimes read it, and the next run finds its previous subnet there.
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import type { Net4, Net6 } from './ip-net.ts'
-import { formatIp4, formatIp6, formatNet4, formatNet6, parseNet4, parseNet6, toIp4, toIp6 } from './ip-net.ts'
+import {
+  formatIp4,
+  formatIp6,
+  formatNet4,
+  formatNet6,
+  type Net4,
+  type Net6,
+  parseNet4,
+  parseNet6,
+  toIp4,
+  toIp6,
+} from './ip-net.ts'
 import type { Subnet } from './lease.ts'
 
 /** What the subnet file says. The IPv4 or the IPv6 pair may be absent, not both. */
@@ -75,10 +85,7 @@ export function previousSubnet(text: string): Result<Subnet | undefined, SubnetE
   const v6 = readNet(variables, 'FLANNEL_IPV6_SUBNET', parseNet6)
   if (!v6.ok) return v6
   if (v4.value === undefined && v6.value === undefined) return ok(undefined)
-  return ok({
-    v4: v4.value,
-    v6: v6.value,
-  })
+  return ok({ v4: v4.value, v6: v6.value })
 }
 
 /**
@@ -99,14 +106,8 @@ export function parseSubnetEnv(text: string): Result<SubnetEnv, SubnetEnvProblem
   const ipMasq = variables.get('FLANNEL_IPMASQ')
   if (ipMasq !== 'true' && ipMasq !== 'false') return problem('FLANNEL_IPMASQ', 'it must be true or false')
   const { v4, v6 } = subnet.value
-  return ok({
-    network: network.value,
-    subnet: v4,
-    ipv6Network: ipv6Network.value,
-    ipv6Subnet: v6,
-    mtu,
-    ipMasq: ipMasq === 'true',
-  })
+  const networks = { network: network.value, subnet: v4, ipv6Network: ipv6Network.value, ipv6Subnet: v6 }
+  return ok({ ...networks, mtu, ipMasq: ipMasq === 'true' })
 }
 
 function readNet<Net>(
