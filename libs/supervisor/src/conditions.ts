@@ -1,8 +1,9 @@
 /** `Condition…=` and `Assert…=` about paths, checked on the disk when a unit starts. @see systemd.unit(5) */
 
-import { accessSync, constants, lstatSync, readdirSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import type { UnitCondition } from '@cluster/unit-file'
 import { describeCondition } from '@cluster/unit-manager'
+import { isExecutable, orUndefined } from './attempt.ts'
 
 /** The first condition that prevents the start, in unit file syntax; undefined if the unit may start. */
 export function unmetCondition(conditions: readonly UnitCondition[]): string | undefined {
@@ -14,31 +15,14 @@ export function unmetCondition(conditions: readonly UnitCondition[]): string | u
 }
 
 const holds = ({ name, negate, parameter }: UnitCondition): boolean =>
-  check(name.replace(/^(?:Condition|Assert)/, ''), parameter) !== negate
+  (orUndefined(() => pathChecks[name.replace(/^(?:Condition|Assert)/, '')]?.(parameter)) ?? false) !== negate
 
-function check(kind: string, path: string): boolean {
-  try {
-    switch (kind) {
-      case 'PathExists':
-        accessSync(path)
-        return true
-      case 'PathIsDirectory':
-        return statSync(path).isDirectory()
-      case 'PathIsSymbolicLink':
-        return lstatSync(path).isSymbolicLink()
-      case 'FileNotEmpty': {
-        const stats = statSync(path)
-        return stats.isFile() && stats.size > 0
-      }
-      case 'FileIsExecutable':
-        accessSync(path, constants.X_OK)
-        return statSync(path).isFile()
-      case 'DirectoryNotEmpty':
-        return readdirSync(path).length > 0
-      default:
-        return false
-    }
-  } catch {
-    return false
-  }
+/** A check that throws, because its path is missing or inaccessible, counts as false. */
+const pathChecks: Readonly<Record<string, (path: string) => boolean>> = {
+  PathExists: existsSync,
+  PathIsDirectory: (path) => statSync(path).isDirectory(),
+  PathIsSymbolicLink: (path) => lstatSync(path).isSymbolicLink(),
+  FileNotEmpty: (path) => statSync(path).isFile() && statSync(path).size > 0,
+  FileIsExecutable: isExecutable,
+  DirectoryNotEmpty: (path) => readdirSync(path).length > 0,
 }

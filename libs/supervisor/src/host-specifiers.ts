@@ -2,9 +2,11 @@
  * The values of `%` specifiers on this machine, as far as an ordinary program can know them. docs/rules/unit-files.md
  * §6.
  */
-import { existsSync, readFileSync } from 'node:fs'
+
+import { existsSync } from 'node:fs'
 import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
 import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
+import { readTextOrEmpty } from './attempt.ts'
 import { nameOfId } from './service/accounts.ts'
 
 /** Overrides for `%m` and `%H`, so that several managers on one host can act as different machines. */
@@ -30,7 +32,8 @@ export function readSpecifiers(identity: HostIdentity, directory: string): Speci
     bootId: readId('/proc/sys/kernel/random/boot_id'),
     hostName: identity.hostName ?? hostname(),
     kernelRelease: release(),
-    osRelease: osRelease === undefined ? {} : Object.fromEntries(parseEnvironmentFile(readText(osRelease)).environment),
+    osRelease:
+      osRelease === undefined ? {} : Object.fromEntries(parseEnvironmentFile(readTextOrEmpty(osRelease)).environment),
     user: user.username,
     uid: user.uid,
     group: nameOfId('group', user.gid) ?? String(user.gid),
@@ -51,14 +54,6 @@ export function readSpecifiers(identity: HostIdentity, directory: string): Speci
 const noId = '0'.repeat(32)
 
 function readId(path: string): string {
-  const id = readText(path).trim().replaceAll('-', '')
+  const id = readTextOrEmpty(path).trim().replaceAll('-', '')
   return /^[0-9a-f]{32}$/.test(id) ? id : noId
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
-  }
 }

@@ -1,6 +1,8 @@
 /** Reads a unit's `Description=` for status output. */
+
 import { join } from 'node:path'
 import { requireManageableName } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { readUnits } from './read-units.ts'
 import { readSettings } from './settings-file.ts'
@@ -14,11 +16,7 @@ import { readSettings } from './settings-file.ts'
  */
 export function readProcessDescription(directory: string, unit: string): string | undefined {
   requireManageableName(unit)
-  try {
-    const units = readUnits(join(directory, 'units'), [unit], readSpecifiers(readSettings(directory), directory))
-    return units.get(unit)?.description
-  } catch {
-    // The directory does not exist or belongs to another user.
-    return undefined
-  }
+  // Reading fails if the directory does not exist or belongs to another user.
+  const read = () => readUnits(join(directory, 'units'), [unit], readSpecifiers(readSettings(directory), directory))
+  return orUndefined(read)?.get(unit)?.description
 }

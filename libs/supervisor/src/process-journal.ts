@@ -4,12 +4,12 @@
  */
 
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, statSync, watch, writeSync } from 'node:fs'
-import { type FileHandle, open } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import type { JournalEntry } from '@cluster/unit-manager'
-import { requireManageableName, SystemdError } from '@cluster/unit-manager'
+import { type JournalEntry, requireManageableName, SystemdError } from '@cluster/unit-manager'
 import * as v from 'valibot'
+import { parseJsonWith } from './attempt.ts'
 
 /** Size at which `current` becomes `previous`: a unit keeps at least this much of its log and at most twice as much. */
 export const journalBytesMax = 1024 * 1024
@@ -88,14 +88,8 @@ export type ProcessJournalQuery = {
  *
  * @throws SystemdError `systemd/journal` if the log cannot be read, `systemd/invalid-name`
  */
-export async function* readProcessJournal({
-  directory,
-  unit,
-  lines,
-  follow = false,
-  signal,
-  sinceMs,
-}: ProcessJournalQuery): AsyncGenerator<JournalEntry> {
+export async function* readProcessJournal(query: ProcessJournalQuery): AsyncGenerator<JournalEntry> {
+  const { directory, unit, lines, follow = false, signal, sinceMs } = query
   requireManageableName(unit)
   const folder = journalDirectory(directory, unit)
   const isNew = ({ timeMs }: JournalEntry): boolean => sinceMs === undefined || timeMs >= sinceMs
@@ -103,18 +97,15 @@ export async function* readProcessJournal({
   try {
     const reader = createReader(folder)
     const past = (await reader.readNew()).filter(isNew)
-    for (const entry of lines === undefined ? past : lines === 0 ? [] : past.slice(-lines)) {
-      if (signal?.aborted === true) return
-      yield entry
-    }
-    if (changes === undefined) return
-    for (;;) {
-      for (const entry of (await reader.readNew()).filter(isNew)) {
+    let entries = lines === undefined ? past : lines === 0 ? [] : past.slice(-lines)
+    for (let isFirst = true; ; isFirst = false) {
+      for (const entry of entries) {
         if (signal?.aborted === true) return
         yield entry
       }
-      if (signal?.aborted === true) return
-      await changes.next()
+      if (changes === undefined || signal?.aborted === true) return
+      if (!isFirst) await changes.next()
+      entries = (await reader.readNew()).filter(isNew)
     }
   } catch (cause) {
     throw new SystemdError('systemd/journal', `log of ${unit} in ${folder} cannot be read`, {
@@ -166,7 +157,9 @@ function createReader(folder: string) {
    * Reads the complete lines of a file from the offset that `offsetIn` returns; undefined if the file does not exist.
    */
   async function readFrom(path: string, offsetIn: (inode: bigint) => number): Promise<Reading | undefined> {
-    const handle = await openIfThere(path)
+    const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+    })
     if (handle === undefined) return undefined
     try {
       const { size, ino } = await handle.stat({ bigint: true })
@@ -176,7 +169,9 @@ function createReader(folder: string) {
       // A partially written last line is left for the next read.
       const complete = bytes.subarray(0, bytesRead === 0 ? 0 : bytes.lastIndexOf(10, bytesRead - 1) + 1)
       const lines = complete.toString().split('\n')
-      return { inode: ino, entries: lines.flatMap((line) => parseEntry(line) ?? []), end: offset + complete.length }
+      // A full disk or a killed writer can leave a truncated line, which is skipped.
+      const entries = lines.flatMap((line) => parseJsonWith(entrySchema, line) ?? [])
+      return { inode: ino, entries, end: offset + complete.length }
     } finally {
       await handle.close()
     }
@@ -198,15 +193,6 @@ function createReader(folder: string) {
 
 type Reading = { readonly inode: bigint; readonly entries: readonly JournalEntry[]; readonly end: number }
 
-async function openIfThere(path: string): Promise<FileHandle | undefined> {
-  try {
-    return await open(path)
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
-    throw error
-  }
-}
-
 const entrySchema = v.object({
   timeMs: v.number(),
   message: v.string(),
@@ -216,13 +202,3 @@ const entrySchema = v.object({
   program: v.optional(v.string()),
   invocationId: v.optional(v.string()),
 })
-
-function parseEntry(line: string): JournalEntry | undefined {
-  if (line === '') return undefined
-  try {
-    return v.parse(entrySchema, JSON.parse(line))
-  } catch {
-    // A full disk or a killed writer can leave a truncated line.
-    return undefined
-  }
-}

@@ -4,6 +4,7 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, statSync, truncateSync } from 'node:fs'
 import { connect as connectSocket, type Socket } from 'node:net'
 import { join, resolve as resolvePath } from 'node:path'
@@ -11,14 +12,17 @@ import { fileURLToPath } from 'node:url'
 import { ensureDirectory } from '@cluster/fs'
 import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import type { JobKind, JournalEntry, UnitManager } from '@cluster/unit-manager'
 import {
   createChangeHub,
+  type JobKind,
+  type JournalEntry,
   logTailOf,
   requireManageableName,
   SystemdError,
   type SystemdErrorCode,
+  type UnitManager,
 } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readProcessJournal, supervisorName } from './process-journal.ts'
@@ -77,16 +81,10 @@ const logBytesMax = 1024 * 1024
  *
  * @throws SystemdError `systemd/unavailable`, also on hosts without /proc; `systemd/directory`
  */
-export async function createProcessUnitManager({
-  directory: givenDirectory,
-  supervisorCommand = [process.execPath, fileURLToPath(new URL('program.js', import.meta.url))],
-  log = silentLogger,
-  clock = systemClock,
-  identity = {},
-  environment = {},
-  stopTimeoutMs = 100_000,
-}: ProcessUnitManagerOptions): Promise<ProcessUnitManager> {
-  const directory = resolvePath(givenDirectory)
+export async function createProcessUnitManager(options: ProcessUnitManagerOptions): Promise<ProcessUnitManager> {
+  const { supervisorCommand = [process.execPath, fileURLToPath(new URL('program.js', import.meta.url))] } = options
+  const { log = silentLogger, clock = systemClock, identity = {}, environment = {}, stopTimeoutMs = 100_000 } = options
+  const directory = resolvePath(options.directory)
   prepareDirectory(directory)
   const settings: SupervisorSettings = { ...identity, environment }
   const hub = createChangeHub()
@@ -206,11 +204,7 @@ export async function endProcessSupervisor({
 }: Pick<ProcessUnitManagerOptions, 'directory' | 'clock' | 'stopTimeoutMs'>): Promise<void> {
   const directory = resolvePath(givenDirectory)
   const supervisor = lockHolderOf(directory)
-  const connection = await tryToConnect(
-    directory,
-    () => undefined,
-    () => undefined,
-  )
+  const connection = await tryToConnect(directory)
   if (connection === undefined) return
   await connection.ask({ method: 'end', timeoutMs: stopTimeoutMs })
   connection.close()
@@ -246,28 +240,22 @@ type Connection = { readonly ask: (body: RequestBody) => Promise<Reply>; readonl
 
 type Waiting = { readonly resolve: (reply: Reply) => void; readonly reject: (error: SystemdError) => void }
 
-async function openConnection({
-  directory,
-  supervisorCommand,
-  clock,
-  signal,
-  onChanged,
-  onClosed,
-}: {
-  readonly directory: string
-  readonly supervisorCommand: SupervisorCommand
-  readonly clock: Clock
-  readonly signal: AbortSignal
-  readonly onChanged: (names: readonly string[]) => void
-  readonly onClosed: (connection: Connection) => void
-}): Promise<Connection> {
+type ConnectionEvents = {
+  readonly onChanged?: (names: readonly string[]) => void
+  readonly onClosed?: (connection: Connection) => void
+}
+
+type OpenOptions = { directory: string; supervisorCommand: SupervisorCommand; clock: Clock; signal: AbortSignal }
+
+async function openConnection(options: OpenOptions & ConnectionEvents): Promise<Connection> {
+  const { directory, supervisorCommand, clock, signal } = options
   killOutdatedSupervisor(directory)
   const deadlineMs = clock.monotonicMs() + supervisorTimeoutMs
   let supervisor: ChildProcess | undefined
   let failure: string | undefined
   for (let retry = 0; ; retry++) {
     const waitMs = backoffMs({ initialMs: 5, maxMs: 100 }, retry)
-    const connection = await tryToConnect(directory, onChanged, onClosed)
+    const connection = await tryToConnect(directory, options)
     if (connection !== undefined) return connection
     if (signal.aborted) throw new SystemdError('systemd/unavailable', 'this unit manager was closed')
     if (failure !== undefined || clock.monotonicMs() > deadlineMs) {
@@ -291,11 +279,8 @@ async function openConnection({
 function killOutdatedSupervisor(directory: string): void {
   const holder = lockHolderOf(directory)
   if (holder === undefined || holder.version >= protocolVersion || !isAlive(holder)) return
-  try {
-    process.kill(holder.pid, 'SIGKILL')
-  } catch {
-    // It belongs to another user. The handshake will report the version mismatch.
-  }
+  // The kill fails if the supervisor belongs to another user. The handshake then reports the version mismatch.
+  orUndefined(() => process.kill(holder.pid, 'SIGKILL'))
 }
 
 function startSupervisor(
@@ -332,20 +317,11 @@ function startSupervisor(
 const supervisorEnvironment = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:PATH|HOME|TZ|LANG|LC_[A-Z]+)$/.test(name)))
 
-function lastLine(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trimEnd().split('\n').at(-1)?.slice(0, 500) ?? ''
-  } catch {
-    return 'it cannot be read'
-  }
-}
+const lastLine = (path: string): string =>
+  orUndefined(() => readFileSync(path, 'utf8').trimEnd().split('\n').at(-1)?.slice(0, 500)) ?? 'it cannot be read'
 
 /** Connects to the supervisor. Returns undefined if none is listening. */
-async function tryToConnect(
-  directory: string,
-  onChanged: (names: readonly string[]) => void,
-  onClosed: (connection: Connection) => void,
-): Promise<Connection | undefined> {
+async function tryToConnect(directory: string, events: ConnectionEvents = {}): Promise<Connection | undefined> {
   const socket = await openSocket(directory)
   if (socket === undefined) return undefined
   const waiting = new Map<number, Waiting>()
@@ -363,7 +339,7 @@ async function tryToConnect(
   readLines(socket, (line) => {
     const answer = parseAnswer(line)
     if (answer === undefined) return void socket.destroy()
-    if ('changed' in answer) return onChanged(answer.changed)
+    if ('changed' in answer) return events.onChanged?.(answer.changed)
     const caller = waiting.get(answer.id)
     waiting.delete(answer.id)
     if (answer.error === undefined) caller?.resolve(answer)
@@ -374,7 +350,7 @@ async function tryToConnect(
   socket.on('close', () => {
     for (const { reject } of waiting.values()) reject(lost())
     waiting.clear()
-    onClosed(connection)
+    events.onClosed?.(connection)
   })
   return connection
 }
@@ -398,19 +374,14 @@ const codes: readonly SystemdErrorCode[] = [
 const errorOf = ({ code, message, hint }: WireError): SystemdError =>
   new SystemdError(codes.find((known) => known === code) ?? 'systemd/unavailable', message, { hint })
 
-function openSocket(directory: string): Promise<Socket | undefined> {
-  const path = openSocketPath(directory)
-  return new Promise((resolve) => {
-    const socket = connectSocket(path.path)
-    socket.once('connect', () => {
-      path.close()
-      socket.removeAllListeners('error')
-      resolve(socket)
-    })
-    // A missing socket and a refused connection both mean that no supervisor runs.
-    socket.once('error', () => {
-      path.close()
-      resolve(undefined)
-    })
-  })
+async function openSocket(directory: string): Promise<Socket | undefined> {
+  const { path, close } = openSocketPath(directory)
+  const socket = connectSocket(path)
+  // A missing socket and a refused connection both mean that no supervisor runs.
+  return once(socket, 'connect')
+    .then(
+      () => socket,
+      () => undefined,
+    )
+    .finally(close)
 }

@@ -1,4 +1,5 @@
 /** Reads the unit files in a manager's folder, with their drop-ins, as systemd does in a daemon-reload. */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -11,18 +12,14 @@ import {
   type UnitTreeEntry,
 } from '@cluster/unit-file'
 import { readDefinition, type UnitDefinition } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import { accountProblemOf } from './service/accounts.ts'
 import { checkSupport } from './supported-options.ts'
 
 /** The result of loading a unit file with its drop-ins. */
 export type ReadUnit =
   | { readonly loadState: 'loaded'; readonly definition: UnitDefinition; readonly description?: string | undefined }
-  | {
-      readonly loadState: string
-      readonly problem: string
-      readonly definition?: undefined
-      readonly description?: string | undefined
-    }
+  | { readonly loadState: string; readonly problem: string; readonly definition?: never; readonly description?: never }
 
 /** Loads the named units from `folder`. */
 export function readUnits(
@@ -77,11 +74,6 @@ function readFolder(folder: string): readonly UnitTreeEntry[] {
   })
 }
 
-function readEntry(path: string): readonly UnitTreeEntry[] {
-  try {
-    return [{ path, content: readFileSync(path) }]
-  } catch {
-    // Skip entries that were deleted in the meantime or are not files.
-    return []
-  }
-}
+/** Skips entries that were deleted in the meantime or are not files. */
+const readEntry = (path: string): readonly UnitTreeEntry[] =>
+  orUndefined(() => [{ path, content: readFileSync(path) }]) ?? []

@@ -3,6 +3,7 @@
  * when it has neither a manager nor a unit, but never just because a manager ended.
  */
 
+import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ import { describeError, isClusterError, type LogFields, type Logger } from '@clu
 import { SystemdError } from '@cluster/unit-manager'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readSettings, writeSettings } from './settings-file.ts'
-import { createSupervisor, type Supervisor } from './supervisor.ts'
+import { createSupervisor } from './supervisor.ts'
 import { takeLock } from './supervisor-lock.ts'
 import { parseRequest, protocolVersion, type Reply, type RequestBody, type WireError } from './wire.ts'
 
@@ -32,16 +33,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
   const lock = takeLock(directory)
   if (lock === undefined) return
   const managers = new Set<Socket>()
-  let units: ReturnType<Supervisor['list']> = new Map()
-  let isFinishing = false
-  let markFinished = (): void => undefined
-  const finished = new Promise<void>((resolve) => {
-    markFinished = resolve
-  })
-  const finish = (): void => {
-    isFinishing = true
-    markFinished()
-  }
+  const finishing = new AbortController()
+  const finished = once(finishing.signal, 'abort')
   const supervisor = await createSupervisor({
     directory,
     settings: readSettings(directory),
@@ -55,11 +48,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
   let idle: NodeJS.Timeout | undefined
   const watchIdleness = (): void => {
     clearTimeout(idle)
-    if (managers.size > 0 || isFinishing) return
-    idle = setTimeout(() => {
-      units = supervisor.list()
-      if (units.size === 0) finish()
-    }, idleMs)
+    if (managers.size > 0 || finishing.signal.aborted) return
+    idle = setTimeout(() => supervisor.list().size === 0 && finishing.abort(), idleMs)
   }
 
   const server = createServer((socket) => {
@@ -83,7 +73,7 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       writeLine(socket, { id, error: wireErrorOf(error) } satisfies Reply)
       if (!isClusterError(error)) log.error('request failed', { method: body.method, error })
     }
-    if (body.method === 'end') finish()
+    if (body.method === 'end') finishing.abort()
   }
 
   async function handle(body: RequestBody): Promise<Omit<Reply, 'id'>> {

@@ -6,42 +6,39 @@
 import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
-import { execKeys } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { type ProcessIdentity, readProcess } from './service/process-table.ts'
-import { initialServiceState, type ServiceState, serviceResults, serviceSubStates } from './service/service-machine.ts'
+import { orUndefined, parseJsonWith, readTextOrEmpty } from './attempt.ts'
+import { readProcess } from './service/process-table.ts'
+import { initialServiceState, serviceStateSchema } from './service/service-state.ts'
 
-export type TimerState = {
-  readonly subState: 'dead' | 'waiting' | 'running' | 'elapsed' | 'failed'
-  readonly activeMs: number
-  readonly lastTriggerMs: number | undefined
-}
-
-export type SavedState = {
-  readonly service: ServiceState
+const savedStateSchema = v.object({
+  service: serviceStateSchema,
   /** Whether a target or slice is active. */
-  readonly isUp: boolean
-  readonly timer: TimerState
+  isUp: v.boolean(),
+  timer: v.object({
+    subState: v.picklist(['dead', 'waiting', 'running', 'elapsed', 'failed']),
+    activeMs: v.number(),
+    lastTriggerMs: v.optional(v.number()),
+  }),
   /** For timers, targets and slices. A service has its ID in `service`. */
-  readonly invocationId: string | undefined
-  readonly leaders: readonly ProcessIdentity[]
+  invocationId: v.optional(v.string()),
+  leaders: v.pipe(v.array(v.object({ pid: v.number(), startTicks: v.number() })), v.readonly()),
   /** Name of the program in the log. */
-  readonly program: string
-  /** Monotonic times at which the unit last began to start, and last had ended. */
-  readonly leftInactiveMs: number | undefined
-  readonly enteredInactiveMs: number | undefined
-}
+  program: v.string(),
+  /** Monotonic times at which the unit last began to start, and last ended. */
+  leftInactiveMs: v.optional(v.number()),
+  enteredInactiveMs: v.optional(v.number()),
+})
+
+export type SavedState = Readonly<v.InferOutput<typeof savedStateSchema>>
 
 /** The state of a unit that never ran. */
 export const initialSavedState: SavedState = {
   service: initialServiceState,
   isUp: false,
-  timer: { subState: 'dead', activeMs: 0, lastTriggerMs: undefined },
-  invocationId: undefined,
+  timer: { subState: 'dead', activeMs: 0 },
   leaders: [],
   program: '',
-  leftInactiveMs: undefined,
-  enteredInactiveMs: undefined,
 }
 
 /** The directory with a unit's state file and output pipe. */
@@ -51,12 +48,8 @@ export const runDirectory = (directory: string, unit: string): string => join(di
 export function resetAfterReboot(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
-  let before: string | undefined
-  try {
-    before = readFileSync(path, 'utf8')
-  } catch {
-    // No epoch file: this is the first supervisor in this directory.
-  }
+  // The first supervisor in a directory finds no file.
+  const before = orUndefined(() => readFileSync(path, 'utf8'))
   if (before === epoch) return
   if (before !== undefined) {
     for (const folder of ['run', 'units']) rmSync(join(directory, folder), { recursive: true, force: true })
@@ -83,62 +76,5 @@ export const removeRunDirectory = (directory: string, unit: string): void =>
   rmSync(runDirectory(directory, unit), { recursive: true, force: true })
 
 /** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
-export function readSavedState(directory: string, unit: string): SavedState | undefined {
-  try {
-    return parseSavedState(JSON.parse(readFileSync(join(runDirectory(directory, unit), 'state.json'), 'utf8')))
-  } catch {
-    // Without a readable file, the unit is treated as if it never ran.
-    return undefined
-  }
-}
-
-const optionalNumber = v.optional(v.number())
-const commandSchema = v.object({ key: v.picklist(execKeys), index: v.number() })
-const exitSchema = v.variant('kind', [
-  v.object({ kind: v.literal('exited'), status: v.number() }),
-  // Node has no number for a real-time signal.
-  v.object({ kind: v.literal('killed'), signal: v.optional(v.number(), 0) }),
-  v.object({ kind: v.literal('unstarted') }),
-  v.object({ kind: v.literal('unknown') }),
-])
-
-const savedStateSchema = v.object({
-  service: v.object({
-    subState: v.picklist(serviceSubStates),
-    result: v.picklist(serviceResults),
-    mainPid: optionalNumber,
-    controlPid: optionalNumber,
-    mainCommand: v.optional(commandSchema),
-    controlCommand: v.optional(commandSchema),
-    mainExit: v.optional(exitSchema),
-    failedCommand: v.optional(v.object({ place: commandSchema, exit: exitSchema })),
-    deadlineMs: optionalNumber,
-    upSinceMs: optionalNumber,
-    stopAsked: v.boolean(),
-    invocationId: v.optional(v.string()),
-    startsSince: v.optional(v.object({ sinceMs: v.number(), count: v.number() })),
-    restarts: v.number(),
-  }),
-  isUp: v.boolean(),
-  timer: v.object({
-    subState: v.picklist(['dead', 'waiting', 'running', 'elapsed', 'failed']),
-    activeMs: v.number(),
-    lastTriggerMs: optionalNumber,
-  }),
-  invocationId: v.optional(v.string()),
-  leaders: v.array(v.object({ pid: v.number(), startTicks: v.number() })),
-  program: v.string(),
-  leftInactiveMs: optionalNumber,
-  enteredInactiveMs: optionalNumber,
-})
-
-function parseSavedState(value: unknown): SavedState {
-  const { service, timer, ...rest } = v.parse(savedStateSchema, value)
-  // JSON omits undefined fields; the defaults put them back.
-  return {
-    ...initialSavedState,
-    ...rest,
-    service: { ...initialServiceState, ...service },
-    timer: { ...initialSavedState.timer, ...timer },
-  }
-}
+export const readSavedState = (directory: string, unit: string): SavedState | undefined =>
+  parseJsonWith(savedStateSchema, readTextOrEmpty(join(runDirectory(directory, unit), 'state.json')))

@@ -1,11 +1,12 @@
 /** A running service: its processes, their output as log lines, and the states that systemd would report. */
+
 import { join } from 'node:path'
 import type { Logger } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file'
 import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
 import { runDirectory } from './saved-state.ts'
-import { activeStateOf, initialServiceState, type ServiceState } from './service/service-machine.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
+import { activeStateOf, initialServiceState, type ServiceState } from './service/service-state.ts'
 import { openUnitOutput, type UnitOutput } from './unit-output.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 

@@ -1,6 +1,8 @@
 /** Allows one supervisor per directory. The label of the lock is the supervisor's protocol version. */
+
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import type { ProcessIdentity } from './service/process-table.ts'
 import { protocolVersion } from './wire.ts'
 
@@ -9,13 +11,9 @@ export type LockHolder = ProcessIdentity & { readonly version: number }
 
 /** The supervisor that holds the lock; undefined if there is none, or if it is another user's or in another container. */
 export function lockHolderOf(directory: string): LockHolder | undefined {
-  try {
-    const holder = readLockHolder(directory)
-    if (holder?.label === undefined || holder.isInOtherNamespace) return undefined
-    return { pid: holder.pid, startTicks: Number(holder.startTime), version: Number(holder.label) }
-  } catch {
-    return undefined
-  }
+  const holder = orUndefined(() => readLockHolder(directory))
+  if (holder?.label === undefined || holder.isInOtherNamespace) return undefined
+  return { pid: holder.pid, startTicks: Number(holder.startTime), version: Number(holder.label) }
 }
 
 /** Acquires the directory's lock. Returns undefined if a running supervisor holds it. */

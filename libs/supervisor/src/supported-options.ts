@@ -2,7 +2,7 @@
  * Which options of a unit file work without systemd? All others are refused by name, so that no unit silently runs with
  * less than it asks for.
  */
-import { knownOption, parseBoolean, parseTimeSpan, readSections, unitTypes } from '@cluster/unit-file'
+import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file'
 import { unitTypeOf } from '@cluster/unit-manager'
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/)
@@ -120,7 +120,7 @@ export type SupportReport = {
   readonly warnings: readonly string[]
 }
 
-const managedTypes: ReadonlySet<string> = new Set(['service', 'timer', 'target', 'slice'])
+const managedTypes = ['service', 'timer', 'target', 'slice'] as const
 
 /**
  * Checks every option of a unit file.
@@ -133,16 +133,12 @@ export function checkSupport(
   userProblem: (key: 'User' | 'Group', value: string) => string | undefined,
 ): SupportReport {
   const type = unitTypeOf(name)
-  if (!managedTypes.has(type)) {
-    return {
-      refusals: [`units of type ${type} need systemd; here are ${[...managedTypes].join(', ')}`],
-      warnings: [],
-    }
+  const unitType = managedTypes.find((known) => known === type)
+  if (unitType === undefined) {
+    return { refusals: [`units of type ${type} need systemd; here are ${managedTypes.join(', ')}`], warnings: [] }
   }
   const refusals: string[] = []
   const warnings: string[] = []
-  const unitType = unitTypes.find((known) => known === type)
-  if (unitType === undefined) return { refusals, warnings }
   for (const event of readSections({ text }, unitType).events) {
     if (event.kind !== 'assignment') continue
     const { section, key, value, line } = event.assignment

@@ -15,40 +15,19 @@ export type TimerBaseTimes = {
 
 /** The earliest time at which a trigger elapses, possibly in the past; undefined if none will. */
 export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: TimerBaseTimes): number | undefined {
-  let next: number | undefined
-  for (const trigger of triggers) {
-    const at = elapseOf(trigger, moments)
-    if (at !== undefined && (next === undefined || at < next)) next = at
-  }
-  return next
+  const times = triggers.flatMap((trigger) => elapseOf(trigger, moments) ?? [])
+  return times.length === 0 ? undefined : Math.min(...times)
 }
 
 function elapseOf({ base, afterMs }: TimerTrigger, moments: TimerBaseTimes): number | undefined {
-  const { lastTriggerMs } = moments
-  switch (base) {
-    case 'active':
-      return once(moments.activeMs + afterMs, lastTriggerMs)
-    case 'boot':
-      return once(afterMs, lastTriggerMs)
-    case 'startup':
-      return once(moments.startupMs + afterMs, lastTriggerMs)
-    case 'unit-active': {
-      // A short-lived unit may never have been observed as active, so the last trigger time counts too.
-      const from = latest(moments.unitActiveMs, lastTriggerMs)
-      return from === undefined ? undefined : from + afterMs
-    }
-    case 'unit-inactive': {
-      const from = latest(moments.unitInactiveMs, lastTriggerMs)
-      return from === undefined ? undefined : from + afterMs
-    }
-    default:
-      return base satisfies never
+  const { lastTriggerMs = Number.NEGATIVE_INFINITY } = moments
+  if (base === 'unit-active' || base === 'unit-inactive') {
+    const unitMs = base === 'unit-active' ? moments.unitActiveMs : moments.unitInactiveMs
+    // A short-lived unit may never have been observed as active, so the last trigger time counts too.
+    const from = Math.max(unitMs ?? lastTriggerMs, lastTriggerMs)
+    return from === Number.NEGATIVE_INFINITY ? undefined : from + afterMs
   }
+  // `OnActiveSec=`, `OnBootSec=` and `OnStartupSec=` elapse only once.
+  const at = { active: moments.activeMs, boot: 0, startup: moments.startupMs }[base] + afterMs
+  return at <= lastTriggerMs ? undefined : at
 }
-
-/** `OnActiveSec=`, `OnBootSec=` and `OnStartupSec=` elapse only once. */
-const once = (at: number, lastTriggerMs: number | undefined): number | undefined =>
-  lastTriggerMs !== undefined && at <= lastTriggerMs ? undefined : at
-
-const latest = (one: number | undefined, other: number | undefined): number | undefined =>
-  one === undefined ? other : other === undefined ? one : Math.max(one, other)

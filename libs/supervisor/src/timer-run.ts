@@ -1,8 +1,9 @@
 /** A running timer: waits until it elapses, then starts its unit. timer-machine.ts computes the time. */
+
 import type { Random } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
-import type { TimerState } from './saved-state.ts'
+import { initialSavedState, type SavedState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
 import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
@@ -18,10 +19,7 @@ export type TimerContext = RunContext & {
   readonly startupMs: number
   readonly random: Random
   /** When the unit last began to start, and when it last ended. */
-  readonly timestampsOf: (unit: string) => {
-    readonly leftInactiveMs?: number | undefined
-    readonly enteredInactiveMs?: number | undefined
-  }
+  readonly timestampsOf: (unit: string) => Pick<SavedState, 'leftInactiveMs' | 'enteredInactiveMs'>
   /** Whether the unit is inactive and has no job. */
   readonly isIdle: (unit: string) => boolean
   /** @throws SystemdError when it is refused */
@@ -33,7 +31,7 @@ type TimerDefinition = Extract<UnitDefinition, { readonly kind: 'timer' }>['time
 export function createTimerRun(context: TimerContext): TimerRun {
   const { log, onChange, onDetail, random } = context
   let timer: TimerDefinition | undefined
-  let state: TimerState = { subState: 'dead', activeMs: 0, lastTriggerMs: undefined }
+  let state = initialSavedState.timer
   let invocationId: string | undefined
   let alarm: NodeJS.Timeout | undefined
 
@@ -78,9 +76,7 @@ export function createTimerRun(context: TimerContext): TimerRun {
       result: state.subState === 'failed' ? 'resources' : 'success',
       invocationId,
       wasStopped:
-        activeState() !== 'active' && invocationId !== undefined && state.lastTriggerMs === undefined
-          ? true
-          : undefined,
+        (activeState() !== 'active' && invocationId !== undefined && state.lastTriggerMs === undefined) || undefined,
     }),
     define: (definition) => {
       timer = definition.kind === 'timer' ? definition.timer : undefined

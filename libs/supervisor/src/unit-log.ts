@@ -1,5 +1,7 @@
 /** The log of one unit: the output of its processes, and messages of the supervisor. */
+
 import type { Logger } from '@cluster/prelude'
+import type { JournalEntry } from '@cluster/unit-manager'
 import { type JournalWriter, openJournalWriter, supervisorName } from './process-journal.ts'
 
 export type UnitLog = {
@@ -9,11 +11,7 @@ export type UnitLog = {
   readonly close: () => void
 }
 
-export type LineFields = {
-  readonly priority: number
-  readonly program: string
-  readonly pid?: number | undefined
-}
+type LineFields = Pick<JournalEntry, 'priority' | 'program' | 'pid'>
 
 /** @param invocationId returns the unit's current invocation ID, which is added to each entry */
 export function createUnitLog(

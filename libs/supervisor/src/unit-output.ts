@@ -5,14 +5,15 @@
  */
 
 import { execFile } from 'node:child_process'
-import { constants, openSync } from 'node:fs'
-import { chmod, rm, stat } from 'node:fs/promises'
+import { constants, openSync, statSync } from 'node:fs'
+import { chmod, rm } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { dirname } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
 import { ensureDirectory } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import { lineBytesMax } from './process-journal.ts'
 
 export type UnitOutput = {
@@ -31,7 +32,7 @@ export type UnitOutput = {
  */
 export async function openUnitOutput(path: string, onLine: (line: string) => void): Promise<UnitOutput> {
   try {
-    if (!(await isPipe(path))) {
+    if (orUndefined(() => statSync(path).isFIFO()) !== true) {
       await rm(path, { force: true })
       ensureDirectory(dirname(path), 0o700)
       await promisify(execFile)('mkfifo', [path])
@@ -48,11 +49,8 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
   const decoder = new StringDecoder('utf8')
   let rest = ''
   // Open for writing too, so that the pipe does not report EOF when the last child exits.
-  const socket = new Socket({
-    fd: openSync(path, constants.O_RDWR | constants.O_NONBLOCK),
-    readable: true,
-    writable: false,
-  })
+  const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK)
+  const socket = new Socket({ fd, readable: true, writable: false })
   socket.on('data', (bytes: Buffer) => {
     const lines = (rest + decoder.write(bytes)).split('\n')
     rest = lines.pop() ?? ''
@@ -72,13 +70,5 @@ export async function openUnitOutput(path: string, onLine: (line: string) => voi
       if (last !== '') onLine(last)
     },
     close: () => void socket.destroy(),
-  }
-}
-
-async function isPipe(path: string): Promise<boolean> {
-  try {
-    return (await stat(path)).isFIFO()
-  } catch {
-    return false
   }
 }

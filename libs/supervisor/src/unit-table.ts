@@ -2,15 +2,17 @@
  * The supervisor's units in memory, connected to the job queue: jobs start and stop units, and the state changes of
  * units complete jobs and trigger other units.
  */
+
 import { execFile } from 'node:child_process'
 import type { Logger, Random } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
-import type { Fencer, JobQueue } from '@cluster/unit-manager'
 import {
   createFencer,
   createJobQueue,
+  type Fencer,
   hasEnded,
+  type JobQueue,
   type StateChange,
   triggerNotLoaded,
   type UnitDefinition,
@@ -18,6 +20,7 @@ import {
   type UnitRuntime,
   unitTypeOf,
 } from '@cluster/unit-manager'
+import { orUndefined } from './attempt.ts'
 import { refusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import type { ReadUnit } from './read-units.ts'
@@ -32,15 +35,15 @@ import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
 export type Unit = {
   readonly name: string
   /** The hash of the file on disk, which may be newer than `read`. */
-  fileHash: string | undefined
-  fileProblem: string | undefined
+  fileHash?: string | undefined
+  fileProblem?: string | undefined
   /** The result of the last reload; undefined before the first one. */
-  read: ReadUnit | undefined
-  readHash: string | undefined
+  read?: ReadUnit
+  readHash?: string | undefined
   /** The condition or assertion that prevented the last start. */
-  unmetCondition: string | undefined
-  leftInactiveMs: number | undefined
-  enteredInactiveMs: number | undefined
+  unmetCondition?: string | undefined
+  leftInactiveMs?: number | undefined
+  enteredInactiveMs?: number | undefined
   readonly log: UnitLog
   readonly run: UnitRun | ServiceRun | TimerRun
 }
@@ -67,18 +70,8 @@ export type UnitTableOptions = {
   readonly announce: (names: readonly string[]) => void
 }
 
-const unloadedUnit = {
-  fileHash: undefined,
-  fileProblem: undefined,
-  read: undefined,
-  readHash: undefined,
-  unmetCondition: undefined,
-  leftInactiveMs: undefined,
-  enteredInactiveMs: undefined,
-} as const
-
 export function createUnitTable(options: UnitTableOptions): UnitTable {
-  const { directory, log, random, baseEnvironment, announce } = options
+  const { directory, log, random, announce } = options
   const startupMs = bootMs()
   const units = new Map<string, Unit>()
   let graph: UnitGraph = new Map()
@@ -112,7 +105,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
         announce([name])
       },
     }
-    const unit: Unit = { name, ...unloadedUnit, log: unitLog, run: createRun(context) }
+    const unit: Unit = { name, log: unitLog, run: createRun(context) }
     units.set(name, unit)
     return unit
   }
@@ -121,13 +114,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     const { name } = context
     switch (unitTypeOf(name)) {
       case 'service':
-        return createServiceRun({
-          ...context,
-          directory,
-          baseEnvironment,
-          onRestart: () => jobs.autoRestart(name),
-          managerLog: log,
-        })
+        return createServiceRun({ ...options, ...context, onRestart: () => jobs.autoRestart(name), managerLog: log })
       case 'timer':
         return createTimerRun({
           ...context,
@@ -159,7 +146,9 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     saveState(unit, options)
     if (hasEnded(is) && !hasEnded(was)) {
       const definition = definitionOf(name)
-      for (const next of (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []) pullQuietly(next, name)
+      const triggered = (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []
+      // `pull` logs its error, and no caller waits for these starts.
+      for (const next of triggered) orUndefined(() => pull(next, name))
       for (const { run } of units.values()) if ('unitEnded' in run) run.unitEnded(name)
     }
     announce([name])
@@ -199,14 +188,6 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     }
   }
 
-  function pullQuietly(name: string, because: string): void {
-    try {
-      pull(name, because)
-    } catch {
-      // `pull` has logged the error, and no caller waits for this start.
-    }
-  }
-
   function updateGraph(): void {
     graph = graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
   }
@@ -214,11 +195,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   return { units, jobs, fencer, unitOf, activeStateOf, updateGraph }
 }
 
-const createUnitFencer = ({
-  jobs,
-  unitOf,
-  activeStateOf,
-}: Pick<UnitTable, 'jobs' | 'unitOf' | 'activeStateOf'>): Fencer =>
+const createUnitFencer = ({ jobs, unitOf, activeStateOf }: Pick<UnitTable, 'jobs' | 'unitOf' | 'activeStateOf'>) =>
   createFencer({
     clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
     hasEnded: (name) => hasEnded(activeStateOf(name)),

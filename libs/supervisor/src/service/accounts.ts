@@ -1,7 +1,8 @@
 /** Users and groups of this machine by name or number, from /etc/passwd and /etc/group (passwd(5), group(5)). */
-import { readFileSync } from 'node:fs'
+
 import { userInfo } from 'node:os'
 import { expandSpecifiers, type SpecifierContext } from '@cluster/unit-file'
+import { readTextOrEmpty } from '../attempt.ts'
 
 type Database = 'passwd' | 'group'
 
@@ -24,7 +25,7 @@ export const nameOfId = (database: Database, id: number): string | undefined =>
   readDatabase(database).find((account) => account.id === id)?.name
 
 function readDatabase(database: Database): readonly Account[] {
-  return readText(`/etc/${database}`)
+  return readTextOrEmpty(`/etc/${database}`)
     .split('\n')
     .map((line) => line.split(':'))
     .filter((fields) => fields.length >= 3)
@@ -52,11 +53,3 @@ export const accountProblemOf =
     const expanded = expandSpecifiers(unitName, value, context)
     return accountProblem(key, expanded.ok ? expanded.value : value)
   }
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
-  }
-}

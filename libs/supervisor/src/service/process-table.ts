@@ -2,7 +2,9 @@
  * Which processes are running, and which belong to a unit? Read from /proc (proc(5)). There are no control groups, so a
  * process is recognised by its session, its parent, or the INVOCATION_ID in its environment.
  */
-import { readdirSync, readFileSync } from 'node:fs'
+
+import { readdirSync } from 'node:fs'
+import { readTextOrEmpty } from '../attempt.ts'
 
 export type ProcessEntry = {
   readonly pid: number
@@ -15,7 +17,7 @@ export type ProcessEntry = {
 
 /** Reads a process from /proc. Returns undefined if it does not exist or is a zombie. */
 export function readProcess(pid: number): ProcessEntry | undefined {
-  const stat = readText(`/proc/${pid}/stat`)
+  const stat = readTextOrEmpty(`/proc/${pid}/stat`, 'latin1')
   // The command name is in parentheses and may itself contain parentheses.
   const end = stat.lastIndexOf(')')
   const fields = stat.slice(end + 2).split(' ')
@@ -85,14 +87,5 @@ export function membersOf(
 }
 
 function readInvocationId(pid: number): string | undefined {
-  return /(?:^|\0)INVOCATION_ID=([0-9a-f]{32})\0/.exec(readText(`/proc/${pid}/environ`))?.[1]
-}
-
-/** Returns `''` for a process that has exited or belongs to another user. */
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    return ''
-  }
+  return /(?:^|\0)INVOCATION_ID=([0-9a-f]{32})\0/.exec(readTextOrEmpty(`/proc/${pid}/environ`, 'latin1'))?.[1]
 }

@@ -1,17 +1,14 @@
 import { type ExecKey, execKeys, restartPolicies, type ServiceRules } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { type ServiceEffect, type ServiceEvent, shouldRestart, stepService } from './service-machine.ts'
 import {
   initialServiceState,
   type ProcessExit,
-  type ServiceEffect,
-  type ServiceEvent,
   type ServiceState,
   type ServiceSubState,
   serviceSubStates,
-  shouldRestart,
-  stepService,
-} from './service-machine.ts'
+} from './service-state.ts'
 
 const none = { statuses: new Set<number>(), signals: new Set<number>() }
 const invocationId = 'a'.repeat(32)

@@ -2,80 +2,20 @@
  * The state machine of one service: a pure transition function that returns effects for service-processes.ts to
  * execute. States, results and their order follow systemd.service(5) and systemd's service.c.
  */
+
 import type { ExecKey, ExitSet, ServiceRules } from '@cluster/unit-manager'
-
-export const serviceSubStates = [
-  'dead',
-  'condition',
-  'start-pre',
-  'start',
-  'start-post',
-  'running',
-  'exited',
-  'reload',
-  'stop',
-  'stop-sigterm',
-  'stop-sigkill',
-  'stop-post',
-  'final-sigterm',
-  'final-sigkill',
-  'failed',
-  'auto-restart',
-] as const
-export type ServiceSubState = (typeof serviceSubStates)[number]
-
-export const serviceResults = [
-  'success',
-  'exit-code',
-  'signal',
-  'timeout',
-  'resources',
-  'start-limit-hit',
-  'exec-condition',
-] as const
-export type ServiceResult = (typeof serviceResults)[number]
-
-/**
- * How a process ended. `unknown`: the supervisor that spawned it died, so the exit status is lost; this counts as a
- * failure. `unstarted`: setup failed before a process existed.
- */
-export type ProcessExit =
-  | { readonly kind: 'exited'; readonly status: number }
-  | { readonly kind: 'killed'; readonly signal: number }
-  | { readonly kind: 'unknown' }
-  | { readonly kind: 'unstarted' }
+import {
+  activeStateOf,
+  type CommandRef,
+  initialServiceState,
+  type ProcessExit,
+  type ServiceResult,
+  type ServiceState,
+  type ServiceSubState,
+} from './service-state.ts'
 
 /** `control`: every process that the manager runs beside the main one, such as `ExecStop=`. */
 export type ProcessRole = 'main' | 'control'
-
-/** Identifies a command in the unit file by key and position. */
-export type CommandRef = { readonly key: ExecKey; readonly index: number }
-
-/** The complete state of a service, as plain data that can be saved as JSON. */
-export type ServiceState = {
-  readonly subState: ServiceSubState
-  readonly result: ServiceResult
-  readonly mainPid: number | undefined
-  readonly controlPid: number | undefined
-  /** Set from the `spawn` effect until the process has exited. */
-  readonly mainCommand: CommandRef | undefined
-  readonly controlCommand: CommandRef | undefined
-  /** How the last main process ended. */
-  readonly mainExit: ProcessExit | undefined
-  /** The command that caused `result`, unless it is the first `ExecStart=`. */
-  readonly failedCommand: { readonly place: CommandRef; readonly exit: ProcessExit } | undefined
-  /** Monotonic time at which a `tick` is due. */
-  readonly deadlineMs: number | undefined
-  /** The monotonic time at which the service entered `running`. `RuntimeMaxSec=` counts from here, across reloads. */
-  readonly upSinceMs: number | undefined
-  /** A stop was requested, which suppresses `Restart=`. */
-  readonly stopAsked: boolean
-  /** 32 hex digits; another for every start. */
-  readonly invocationId: string | undefined
-  readonly startsSince: { readonly sinceMs: number; readonly count: number } | undefined
-  /** The number of automatic restarts since the last requested start. */
-  readonly restarts: number
-}
 
 export type ServiceEvent =
   /** A start job runs. */
@@ -108,62 +48,10 @@ export type ServiceEffect =
 
 export type ServiceStep = { readonly state: ServiceState; readonly effects: readonly ServiceEffect[] }
 
-/** A service that never ran. */
-export const initialServiceState: ServiceState = {
-  subState: 'dead',
-  result: 'success',
-  mainPid: undefined,
-  controlPid: undefined,
-  mainCommand: undefined,
-  controlCommand: undefined,
-  mainExit: undefined,
-  failedCommand: undefined,
-  deadlineMs: undefined,
-  upSinceMs: undefined,
-  stopAsked: false,
-  invocationId: undefined,
-  startsSince: undefined,
-  restarts: 0,
-}
-
-/** The ActiveState of a SubState. */
-export function activeStateOf(subState: ServiceSubState): string {
-  switch (subState) {
-    case 'dead':
-      return 'inactive'
-    case 'failed':
-      return 'failed'
-    case 'running':
-    case 'exited':
-      return 'active'
-    case 'reload':
-      return 'reloading'
-    case 'condition':
-    case 'start-pre':
-    case 'start':
-    case 'start-post':
-    case 'auto-restart':
-      return 'activating'
-    case 'stop':
-    case 'stop-sigterm':
-    case 'stop-sigkill':
-    case 'stop-post':
-    case 'final-sigterm':
-    case 'final-sigkill':
-      return 'deactivating'
-    default:
-      return subState satisfies never
-  }
-}
-
 /**
  * Whether the state waits for all processes to exit. They may not be our children, so the caller must poll for `gone`.
  */
-export const waitsForProcesses = (subState: ServiceSubState): boolean =>
-  subState === 'stop-sigterm' ||
-  subState === 'stop-sigkill' ||
-  subState === 'final-sigterm' ||
-  subState === 'final-sigkill'
+export const waitsForProcesses = (subState: ServiceSubState): boolean => /-sig(term|kill)$/.test(subState)
 
 /**
  * Returns the next state and the effects to execute. An event that does not apply to the state is ignored.
@@ -196,10 +84,10 @@ export function stepService(rules: ServiceRules, state: ServiceState, event: Ser
       else onControlExited(step, event.exit)
       break
     case 'signalled':
-      if (!event.waits) onNothingToWaitFor(step)
+      if (!event.waits) escalate(step, 'success')
       break
     case 'gone':
-      onGone(step)
+      leaveSignalIfGone(step, 'success')
       break
     case 'tick':
       if (state.deadlineMs !== undefined && nowMs >= state.deadlineMs) onDeadline(step)
@@ -261,7 +149,7 @@ function onStart(step: Step, invocationId: string, restarts: number): Step {
       ? { sinceMs: step.nowMs, count: 1 }
       : { sinceMs: startsSince.sinceMs, count: startsSince.count + 1 }
   }
-  set(step, { ...initialServiceState, invocationId, restarts, startsSince: counted })
+  step.state = { ...initialServiceState, invocationId, restarts, startsSince: counted }
   if (!has(step, 'ExecCondition')) return enterStartPre(step)
   return spawn(enter(step, 'condition', step.rules.startTimeoutMs), 'ExecCondition')
 }
@@ -307,7 +195,7 @@ function enterSignal(step: Step, subState: SignalState, result: ServiceResult): 
   const { rules } = step
   const isKill = subState === 'stop-sigkill' || subState === 'final-sigkill'
   enter(step, subState, rules.stopTimeoutMs)
-  if (rules.killMode === 'none') return onNothingToWaitFor(step)
+  if (rules.killMode === 'none') return escalate(step, 'success')
   step.effects.push({
     type: 'kill',
     signal: isKill ? rules.finalKillSignal : rules.killSignal,
@@ -335,28 +223,13 @@ function enterDead(step: Step, result: ServiceResult): Step {
 }
 
 function onStop(step: Step): Step {
-  switch (step.state.subState) {
-    case 'dead':
-    case 'failed':
-      return step
-    case 'auto-restart':
-      set(step, { stopAsked: true })
-      return enter(step, step.state.result === 'success' ? 'dead' : 'failed')
-    case 'condition':
-    case 'start-pre':
-    case 'start':
-    case 'start-post':
-    case 'reload':
-      set(step, { stopAsked: true })
-      return enterSignal(step, 'stop-sigterm', 'success')
-    case 'running':
-    case 'exited':
-      set(step, { stopAsked: true })
-      return enterStop(step, 'success')
-    default:
-      // The service is already stopping; only prevent the automatic restart.
-      return set(step, { stopAsked: true })
-  }
+  const { subState, result } = step.state
+  if (subState === 'dead' || subState === 'failed') return step
+  set(step, { stopAsked: true })
+  if (subState === 'auto-restart') return enter(step, result === 'success' ? 'dead' : 'failed')
+  if (subState === 'running' || subState === 'exited') return enterStop(step, 'success')
+  // A service that is already stopping only needs `stopAsked`, which prevents the automatic restart.
+  return activeStateOf(subState) === 'deactivating' ? step : enterSignal(step, 'stop-sigterm', 'success')
 }
 
 function onReload(step: Step): Step {
@@ -377,12 +250,8 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
   const ignored = rules.commands[place.key][place.index]?.ignoreFailure === true
   const result = ignored ? 'success' : resultOf(exit, isCleanMain(rules, exit))
   const isLater = result !== 'success' && place.index > 0 && step.state.result === 'success'
-  set(step, {
-    mainPid: undefined,
-    mainCommand: undefined,
-    mainExit: exit,
-    ...(isLater && { failedCommand: { place, exit } }),
-  })
+  set(step, { mainPid: undefined, mainCommand: undefined, mainExit: exit })
+  if (isLater) set(step, { failedCommand: { place, exit } })
   recordResult(step, result)
   switch (step.state.subState) {
     case 'start': {
@@ -398,15 +267,9 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
     case 'stop':
       // Wait for the ExecStop= process if it is still running.
       return step.state.controlCommand === undefined ? enterSignal(step, 'stop-sigterm', result) : step
-    case 'stop-sigterm':
-    case 'stop-sigkill':
-      return step.state.controlCommand === undefined ? enterStopPost(step, result) : step
-    case 'final-sigterm':
-    case 'final-sigkill':
-      return step.state.controlCommand === undefined ? enterDead(step, result) : step
     default:
       // In start-post, reload and stop-post, the exit of the control process causes the next transition.
-      return step
+      return leaveSignalIfGone(step, result)
   }
 }
 
@@ -417,75 +280,53 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
   const ignored = commands[place.index]?.ignoreFailure === true
   const result = ignored ? 'success' : resultOf(exit, exit.kind === 'exited' && exit.status === 0)
   const isToBlame = result !== 'success' && step.state.result === 'success' && place.key !== 'ExecReload'
-  set(step, {
-    controlPid: undefined,
-    controlCommand: undefined,
-    ...(isToBlame && { failedCommand: { place, exit } }),
-  })
-  const more = result === 'success' && place.index + 1 < commands.length
-  const next = (): Step => spawn(step, place.key, place.index + 1)
-  switch (step.state.subState) {
+  set(step, { controlPid: undefined, controlCommand: undefined })
+  if (isToBlame) set(step, { failedCommand: { place, exit } })
+  const { subState } = step.state
+  if (waitsForProcesses(subState)) return leaveSignalIfGone(step, result)
+  const isInSequence = /^(condition|start-pre|start-post|reload|stop|stop-post)$/.test(subState)
+  const hasNext = isInSequence && result === 'success' && place.index + 1 < commands.length
+  if (hasNext) return spawn(step, place.key, place.index + 1)
+  switch (subState) {
     case 'condition':
-      if (more) return next()
       if (result === 'success') return enterStartPre(step)
       // For ExecCondition=, status 1 to 254 skips the start; 255 or a signal fails the unit.
       return enterSignal(step, 'stop-sigterm', exit.kind === 'exited' && exit.status < 255 ? 'exec-condition' : result)
     case 'start-pre':
-      if (more) return next()
       return result === 'success' ? enterStart(step) : enterSignal(step, 'stop-sigterm', result)
     case 'start-post':
-      if (more) return next()
       return result === 'success' ? enterRunning(step) : enterSignal(step, 'stop-sigterm', result)
     case 'reload':
       // A failed reload leaves the service running.
-      return more ? next() : enterRunning(step)
+      return enterRunning(step)
     case 'stop':
-      return more ? next() : enterSignal(step, 'stop-sigterm', result)
-    case 'stop-sigterm':
-    case 'stop-sigkill':
-      return step.state.mainCommand === undefined ? enterStopPost(step, result) : step
+      return enterSignal(step, 'stop-sigterm', result)
     case 'stop-post':
-      return more ? next() : enterSignal(step, 'final-sigterm', result)
-    case 'final-sigterm':
-    case 'final-sigkill':
-      return step.state.mainCommand === undefined ? enterDead(step, result) : step
+      return enterSignal(step, 'final-sigterm', result)
     default:
       return step
   }
 }
 
-function onNothingToWaitFor(step: Step): Step {
-  const { sendSigkill } = step.rules
-  switch (step.state.subState) {
-    case 'stop-sigterm':
-      return sendSigkill ? enterSignal(step, 'stop-sigkill', 'success') : enterStopPost(step, 'success')
-    case 'stop-sigkill':
-      return enterStopPost(step, 'success')
-    case 'final-sigterm':
-      return sendSigkill ? enterSignal(step, 'final-sigkill', 'success') : enterDead(step, 'success')
-    case 'final-sigkill':
-      return enterDead(step, 'success')
-    default:
-      return step
-  }
+/** Goes on from SIGTERM to SIGKILL, or else leaves the signal state. Does nothing in other states. */
+function escalate(step: Step, result: ServiceResult): Step {
+  const { subState } = step.state
+  if (step.rules.sendSigkill && subState === 'stop-sigterm') return enterSignal(step, 'stop-sigkill', result)
+  if (step.rules.sendSigkill && subState === 'final-sigterm') return enterSignal(step, 'final-sigkill', result)
+  return leaveSignal(step, result)
 }
 
-function onGone(step: Step): Step {
-  if (step.state.mainCommand !== undefined || step.state.controlCommand !== undefined) return step
-  switch (step.state.subState) {
-    case 'stop-sigterm':
-    case 'stop-sigkill':
-      return enterStopPost(step, 'success')
-    case 'final-sigterm':
-    case 'final-sigkill':
-      return enterDead(step, 'success')
-    default:
-      return step
-  }
+function leaveSignal(step: Step, result: ServiceResult): Step {
+  if (!waitsForProcesses(step.state.subState)) return step
+  return step.state.subState.startsWith('stop') ? enterStopPost(step, result) : enterDead(step, result)
 }
+
+/** Leaves a signal state once both the main and the control process have exited. */
+const leaveSignalIfGone = (step: Step, result: ServiceResult): Step =>
+  step.state.mainCommand === undefined && step.state.controlCommand === undefined ? leaveSignal(step, result) : step
 
 function onDeadline(step: Step): Step {
-  const { sendSigkill, startTimeoutMode } = step.rules
+  const { startTimeoutMode } = step.rules
   switch (step.state.subState) {
     case 'condition':
     case 'start-pre':
@@ -501,22 +342,14 @@ function onDeadline(step: Step): Step {
       return enterRunning(step)
     case 'stop':
       return enterSignal(step, 'stop-sigterm', 'timeout')
-    case 'stop-sigterm':
-      return sendSigkill ? enterSignal(step, 'stop-sigkill', 'timeout') : enterStopPost(step, 'timeout')
-    case 'stop-sigkill':
-      return enterStopPost(step, 'timeout')
     case 'stop-post':
       return enterSignal(step, 'final-sigterm', 'timeout')
-    case 'final-sigterm':
-      return sendSigkill ? enterSignal(step, 'final-sigkill', 'timeout') : enterDead(step, 'timeout')
-    case 'final-sigkill':
-      return enterDead(step, 'timeout')
     case 'auto-restart':
       set(step, { deadlineMs: undefined })
       step.effects.push({ type: 'restart-due' })
       return step
     default:
-      return step
+      return escalate(step, 'timeout')
   }
 }
 

@@ -2,22 +2,22 @@
  * The processes of one service: does what service-machine.ts asks for, and reports the results. It makes no decisions
  * about the service.
  */
+
 import { backoffMs } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
 import type { ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
+import { orUndefined } from '../attempt.ts'
 import { isAlive, listProcesses, membersOf, type ProcessIdentity, readProcess } from './process-table.ts'
 import {
-  type CommandRef,
-  initialServiceState,
   type ProcessRole,
   type ServiceEffect,
   type ServiceEvent,
-  type ServiceState,
   stepService,
   waitsForProcesses,
 } from './service-machine.ts'
+import { type CommandRef, initialServiceState, type ServiceState } from './service-state.ts'
 import { spawnCommand } from './spawn-command.ts'
 
 export type ServiceProcessesOptions = {
@@ -266,29 +266,20 @@ function report(
 }
 
 /** Sends a signal; false when there is no such process any more. */
-function signal(pid: number, number: number): boolean {
-  try {
-    return process.kill(pid, number)
-  } catch {
-    return false
-  }
-}
+const signal = (pid: number, number: number): boolean => orUndefined(() => process.kill(pid, number)) ?? false
 
 /**
  * The variables that systemd sets for a service's processes. @see systemd.exec(5), "Environment Variables Set on
  * Spawned Processes"
  */
-function ownEnvironment(state: ServiceState, tellsResult: boolean): Environment {
-  const { mainExit, result } = state
-  return new Map([
-    ...(state.invocationId === undefined ? [] : [['INVOCATION_ID', state.invocationId] as const]),
-    ...(state.mainPid === undefined ? [] : [['MAINPID', String(state.mainPid)] as const]),
-    ...(tellsResult ? [['SERVICE_RESULT', result] as const] : []),
-    ...(tellsResult && mainExit?.kind === 'exited'
-      ? [['EXIT_CODE', 'exited'] as const, ['EXIT_STATUS', String(mainExit.status)] as const]
-      : []),
-    ...(tellsResult && mainExit?.kind === 'killed'
-      ? [['EXIT_CODE', 'killed'] as const, ['EXIT_STATUS', String(mainExit.signal)] as const]
-      : []),
-  ])
+function ownEnvironment({ invocationId, mainPid, mainExit, result }: ServiceState, tellsResult: boolean): Environment {
+  const variables = new Map<string, string>()
+  if (invocationId !== undefined) variables.set('INVOCATION_ID', invocationId)
+  if (mainPid !== undefined) variables.set('MAINPID', String(mainPid))
+  if (tellsResult) variables.set('SERVICE_RESULT', result)
+  if (tellsResult && (mainExit?.kind === 'exited' || mainExit?.kind === 'killed')) {
+    variables.set('EXIT_CODE', mainExit.kind)
+    variables.set('EXIT_STATUS', String(mainExit.kind === 'exited' ? mainExit.status : mainExit.signal))
+  }
+  return variables
 }

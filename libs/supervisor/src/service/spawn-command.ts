@@ -2,8 +2,9 @@
  * Starts the process of one command: environment, arguments, user, streams. Rules: systemd.exec(5),
  * docs/rules/unit-files.md §4.2.
  */
+
 import { spawn } from 'node:child_process'
-import { accessSync, closeSync, constants, openSync, readFileSync, statSync } from 'node:fs'
+import { closeSync, constants, openSync, readFileSync } from 'node:fs'
 import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
 import {
@@ -14,11 +15,11 @@ import {
   mergeEnvironments,
   parseEnvironmentFile,
 } from '@cluster/unit-file'
-import type { OutputTarget, ServiceDefinition } from '@cluster/unit-manager'
-import { spawnExitCodes } from '@cluster/unit-manager'
+import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager'
+import { isExecutable } from '../attempt.ts'
 import { type Account, findAccount } from './accounts.ts'
-import { readProcess } from './process-table.ts'
-import type { ProcessExit } from './service-machine.ts'
+import { type ProcessIdentity, readProcess } from './process-table.ts'
+import type { ProcessExit } from './service-state.ts'
 
 export type SpawnRequest = {
   readonly service: ServiceDefinition
@@ -33,13 +34,7 @@ export type SpawnRequest = {
 
 /** A running process, or the setup failure with the exit status that systemd would report for it. */
 export type SpawnOutcome =
-  | {
-      readonly kind: 'running'
-      readonly pid: number
-      readonly startTicks: number
-      readonly command: string
-      readonly ended: Promise<ProcessExit>
-    }
+  | (ProcessIdentity & { readonly kind: 'running'; readonly command: string; readonly ended: Promise<ProcessExit> })
   | { readonly kind: 'failed'; readonly exit: ProcessExit; readonly message: string }
 
 const failed = (status: number, message: string): SpawnOutcome => ({
@@ -62,7 +57,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   if (directory === undefined) {
     return failed(spawnExitCodes.chdir, `working directory ${service.workingDirectory.path} cannot be entered`)
   }
-  const path = findExecutable(command.path, service.searchPath.length > 0 ? service.searchPath : undefined, variables)
+  const path = findExecutable(command.path, service.searchPath, variables)
   if (path === undefined) return failed(spawnExitCodes.exec, `${command.path} is not there or cannot be executed`)
   const [argv0 = command.path, ...args] = commandArguments(command, variables)
 
@@ -88,20 +83,13 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
       const ended = new Promise<ProcessExit>((resolve) => {
         child.on('exit', (status, signal) => resolve(exitOf(status, signal)))
       })
-      let problem = 'cannot be executed'
-      child.on('error', (error) => {
-        problem = error.message
-      })
+      // The missing PID reports the failure; the event would come too late.
+      child.on('error', () => undefined)
       const { pid } = child
-      if (pid === undefined) return failed(spawnExitCodes.exec, `${path} ${problem}`)
-      return {
-        kind: 'running',
-        pid,
-        // The process may have exited already. 0 matches no other process, and the `exit` event still reports the end.
-        startTicks: readProcess(pid)?.startTicks ?? 0,
-        command: basename(path),
-        ended,
-      }
+      if (pid === undefined) return failed(spawnExitCodes.exec, `${path} cannot be executed`)
+      // The process may have exited already. 0 matches no other process, and the `exit` event still reports the end.
+      const startTicks = readProcess(pid)?.startTicks ?? 0
+      return { kind: 'running', pid, startTicks, command: basename(path), ended }
     } finally {
       process.umask(ownMask)
     }
@@ -127,10 +115,7 @@ function readEnvironment({ service, baseEnvironment }: SpawnRequest): Environmen
     return value === undefined ? [] : [`${name}=${value}`]
   })
   const files: Environment[] = []
-  for (const { path, isOptional } of service.environmentFiles.map(({ path, optional }) => ({
-    path,
-    isOptional: optional,
-  }))) {
+  for (const { path, optional: isOptional } of service.environmentFiles) {
     try {
       files.push(parseEnvironmentFile(readFileSync(path)).environment)
     } catch (error) {
@@ -195,30 +180,14 @@ const environmentOfUser = ({ name, home = '/', shell = '/bin/sh' }: Account): En
 function workingDirectoryOf({ workingDirectory }: ServiceDefinition, home: string): string | undefined {
   const { path, isOptional } = workingDirectory
   const wanted = path === '' ? '/' : path === '~' ? home : path
-  try {
-    if (!statSync(wanted).isDirectory()) return isOptional ? '/' : undefined
-    accessSync(wanted, constants.X_OK)
-    return wanted
-  } catch {
-    return isOptional ? '/' : undefined
-  }
+  if (isExecutable(wanted, 'isDirectory')) return wanted
+  return isOptional ? '/' : undefined
 }
 
-function findExecutable(
-  path: string,
-  searchPath: readonly string[] | undefined,
-  environment: Environment,
-): string | undefined {
-  const places = searchPath ?? (environment.get('PATH') ?? defaultPath).split(delimiter)
+function findExecutable(path: string, searchPath: readonly string[], environment: Environment): string | undefined {
+  const places = searchPath.length > 0 ? searchPath : (environment.get('PATH') ?? defaultPath).split(delimiter)
   const candidates = path.startsWith('/') ? [path] : places.map((place) => join(place, path))
-  return candidates.find((candidate) => {
-    try {
-      accessSync(candidate, constants.X_OK)
-      return statSync(candidate).isFile()
-    } catch {
-      return false
-    }
-  })
+  return candidates.find((candidate) => isExecutable(candidate))
 }
 
 function openOutput(target: OutputTarget, openJournal: () => number): number {
