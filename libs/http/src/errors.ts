@@ -68,78 +68,36 @@ export const errnoOf = (error: unknown): string | undefined =>
     ? error.code.replace('SSL/TLS_', 'SSLV3_')
     : undefined
 
-type Rule = { readonly code: HttpErrorCode; readonly what: string; readonly hint: string }
+type Rule = readonly [code: HttpErrorCode, what: string, hint: string]
+
+const reset: Rule = [
+  'http/connection-reset',
+  'cut the connection',
+  'check that the server still runs; its log may say why',
+]
 
 const rules: Readonly<Record<string, Rule>> = {
-  ECONNREFUSED: {
-    code: 'http/connection-refused',
-    what: 'refused the connection',
-    hint: 'check that the server runs and listens there',
-  },
-  ENOTFOUND: {
-    code: 'http/name-not-found',
-    what: 'has no address',
-    hint: 'check the spelling of the host name and the name service',
-  },
-  EAI_AGAIN: {
-    code: 'http/name-not-found',
-    what: 'could not be looked up',
-    hint: 'check the name service of this machine',
-  },
-  EHOSTUNREACH: {
-    code: 'http/unreachable',
-    what: 'cannot be reached',
-    hint: 'check the address, routes and firewalls',
-  },
-  ENETUNREACH: {
-    code: 'http/unreachable',
-    what: 'is on a network that cannot be reached',
-    hint: 'check the routes of this machine',
-  },
-  EHOSTDOWN: { code: 'http/unreachable', what: 'is down', hint: 'check the address and that the machine runs' },
-  EADDRNOTAVAIL: { code: 'http/unreachable', what: 'is not an address of this machine', hint: 'check the address' },
-  ENOENT: {
-    code: 'http/no-such-socket',
-    what: 'does not exist',
-    hint: 'check that the server runs and the path of its socket',
-  },
-  ENOTSOCK: { code: 'http/no-such-socket', what: 'is not a socket', hint: 'check the path' },
-  EACCES: {
-    code: 'http/permission-denied',
-    what: 'may not be used',
-    hint: 'check the rights of this user, and the mode of the socket if it is one',
-  },
-  EPERM: { code: 'http/permission-denied', what: 'may not be used', hint: 'check the rights of this user' },
-  EADDRINUSE: {
-    code: 'http/address-in-use',
-    what: 'is in use',
-    hint: 'stop who listens there, or choose another address',
-  },
-  ETIMEDOUT: {
-    code: 'http/timeout',
-    what: 'did not answer',
-    hint: 'check the address, firewalls, and that the machine runs',
-  },
-  ECONNRESET: {
-    code: 'http/connection-reset',
-    what: 'cut the connection',
-    hint: 'check that the server still runs; its log may say why',
-  },
-  EPIPE: {
-    code: 'http/connection-reset',
-    what: 'cut the connection',
-    hint: 'check that the server still runs; its log may say why',
-  },
-  ECONNABORTED: {
-    code: 'http/connection-reset',
-    what: 'cut the connection',
-    hint: 'check that the server still runs; its log may say why',
-  },
-  ERR_STREAM_PREMATURE_CLOSE: {
-    code: 'http/connection-reset',
-    what: 'cut the connection',
-    hint: 'check that the server still runs; its log may say why',
-  },
+  ECONNREFUSED: ['http/connection-refused', 'refused the connection', 'check that the server runs and listens there'],
+  ENOTFOUND: ['http/name-not-found', 'has no address', 'check the spelling of the host name and the name service'],
+  EAI_AGAIN: ['http/name-not-found', 'could not be looked up', 'check the name service of this machine'],
+  EHOSTUNREACH: ['http/unreachable', 'cannot be reached', 'check the address, routes and firewalls'],
+  ENETUNREACH: ['http/unreachable', 'is on a network that cannot be reached', 'check the routes of this machine'],
+  EHOSTDOWN: ['http/unreachable', 'is down', 'check the address and that the machine runs'],
+  EADDRNOTAVAIL: ['http/unreachable', 'is not an address of this machine', 'check the address'],
+  ENOENT: ['http/no-such-socket', 'does not exist', 'check that the server runs and the path of its socket'],
+  ENOTSOCK: ['http/no-such-socket', 'is not a socket', 'check the path'],
+  EACCES: [
+    'http/permission-denied',
+    'may not be used',
+    'check the rights of this user, and the mode of the socket if it is one',
+  ],
+  EPERM: ['http/permission-denied', 'may not be used', 'check the rights of this user'],
+  EADDRINUSE: ['http/address-in-use', 'is in use', 'stop who listens there, or choose another address'],
+  ETIMEDOUT: ['http/timeout', 'did not answer', 'check the address, firewalls, and that the machine runs'],
+  ECONNRESET: reset,
+  EPIPE: reset,
+  ECONNABORTED: reset,
+  ERR_STREAM_PREMATURE_CLOSE: reset,
 }
 
 const tlsHint = 'check that both sides speak TLS there and that each trusts the authority that signed the other'
@@ -173,11 +131,11 @@ const tlsHints: Readonly<Record<string, string>> = {
 export function toHttpError(error: unknown, place: string): HttpError {
   if (isHttpError(error)) return error
   const errno = errnoOf(error) ?? ''
+  const fail = (code: HttpErrorCode, what: string, hint?: string) =>
+    new HttpError(code, `${place} ${what}`, { hint, cause: error })
   if (errno === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL') {
-    return new HttpError('http/invalid-answer', `${place} does not speak this version of HTTP`, {
-      hint: 'check the address: another protocol is spoken there',
-      cause: error,
-    })
+    const hint = 'check the address: another protocol is spoken there'
+    return fail('http/invalid-answer', 'does not speak this version of HTTP', hint)
   }
   if (isTlsErrno(errno)) {
     // Errors from our own certificate check already carry a hint.
@@ -188,17 +146,13 @@ export function toHttpError(error: unknown, place: string): HttpError {
     return new HttpError('http/tls', `no TLS with ${place}`, { hint, cause: error })
   }
   if (errno.startsWith('HPE_')) {
-    return new HttpError('http/invalid-answer', `${place} does not answer in HTTP`, {
-      hint: 'check the address: another protocol may be spoken there, or TLS',
-      cause: error,
-    })
+    const hint = 'check the address: another protocol may be spoken there, or TLS'
+    return fail('http/invalid-answer', 'does not answer in HTTP', hint)
   }
-  const rule = rules[errno]
-  if (rule === undefined) return new HttpError('http/failed', `${place} failed`, { cause: error })
+  const [code, what, hint] = rules[errno] ?? ['http/failed', 'failed']
   // A timeout during connect means that nothing was sent.
   const isConnecting = error instanceof Error && 'syscall' in error && error.syscall === 'connect'
-  const code = isConnecting && errno === 'ETIMEDOUT' ? 'http/connect-timeout' : rule.code
-  return new HttpError(code, `${place} ${rule.what}`, { hint: rule.hint, cause: error })
+  return fail(isConnecting && errno === 'ETIMEDOUT' ? 'http/connect-timeout' : code, what, hint)
 }
 
 /** OpenSSL's verification errors have no common prefix, and some are reported only as `UNSPECIFIED`. */

@@ -2,6 +2,7 @@
  * An HTTP client on node:http with keep-alive connections and timeouts. Every failure is an `HttpError` whose code says
  * whether the request may have reached the server.
  */
+
 import {
   Agent as HttpAgent,
   request as httpRequest,
@@ -13,7 +14,7 @@ import { isIP, type Socket } from 'node:net'
 import type { Logger } from '@cluster/prelude'
 import { hostOf } from './address.ts'
 import { errnoOf, HttpError, toHttpError } from './errors.ts'
-import type { HttpHeaders } from './handler.ts'
+import { type HttpHeaders, headerPairsOf } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
 import type { ClientTls } from './tls.ts'
 
@@ -90,16 +91,12 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
       const url = parseUrl(request.url)
       const isTls = url.protocol === 'https:' && request.socketPath === undefined
       const transport = isTls ? await httpsTransport() : http
-      const sent = await send(transport, url, request)
-      if (sent.kind === 'answered') return sent.response
-      const method = request.method ?? 'GET'
+      let sent = await send(transport, url, request)
       // The server closed an idle connection just as it was reused. Only idempotent reads are retried.
-      if (sent.wasReused && sent.error.code === 'http/connection-reset' && (method === 'GET' || method === 'HEAD')) {
-        const again = await send(transport, url, request)
-        if (again.kind === 'answered') return again.response
-        throw again.error
-      }
-      throw sent.error
+      const isStale = sent.kind === 'failed' && sent.wasReused && sent.error.code === 'http/connection-reset'
+      if (isStale && ['GET', 'HEAD'].includes(request.method ?? 'GET')) sent = await send(transport, url, request)
+      if (sent.kind === 'failed') throw sent.error
+      return sent.response
     },
     addresses: () => [...new Set([...lookedUp.values()].flat())],
     [Symbol.asyncDispose]: async () => {
@@ -139,16 +136,8 @@ type Sent =
   | { readonly kind: 'failed'; readonly error: HttpError; readonly wasReused: boolean }
 
 function send(transport: Transport, url: URL, request: FetchRequest): Promise<Sent> {
-  const {
-    method = 'GET',
-    headers = [],
-    body,
-    socketPath,
-    localAddress,
-    timeToHeadersMs = 10_000,
-    idleTimeoutMs = 10_000,
-    signal,
-  } = request
+  const { method = 'GET', headers = [], body, socketPath, localAddress, signal } = request
+  const { timeToHeadersMs = 10_000, idleTimeoutMs = 10_000 } = request
   const place = socketPath ?? url.origin
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve({ kind: 'failed', error: abortedError(place), wasReused: false })
@@ -188,9 +177,7 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       limit(request.timeToSendMs, () => outgoing.writableFinished),
       limit(timeToHeadersMs, () => false),
     ]
-    const onAbort = (): void => {
-      outgoing.destroy(abortedError(place))
-    }
+    const onAbort = (): void => void outgoing.destroy(abortedError(place))
     signal?.addEventListener('abort', onAbort, { once: true })
     const settleHead = (): void => {
       for (const cancel of cancels) cancel?.()
@@ -200,18 +187,13 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
     outgoing.on('error', (cause) => {
       settleHead()
       const error = isTls ? overTls(toHttpError(cause, place)) : toHttpError(cause, place)
-      resolve({
-        kind: 'failed',
-        error: isConnected ? error : beforeConnected(error, place),
-        wasReused: outgoing.reusedSocket,
-      })
+      const wasReused = outgoing.reusedSocket
+      resolve({ kind: 'failed', error: isConnected ? error : beforeConnected(error, place), wasReused })
     })
     outgoing.on('response', (incoming) => {
       settleHead()
       // The signal also aborts the body, whether or not the caller has started to read it.
-      const onAbortInBody = (): void => {
-        incoming.destroy(abortedError(place))
-      }
+      const onAbortInBody = (): void => void incoming.destroy(abortedError(place))
       signal?.addEventListener('abort', onAbortInBody, { once: true })
       incoming.on('close', () => signal?.removeEventListener('abort', onAbortInBody))
       // The reader of the body gets the error. Without a reader, it must not become an uncaught exception.
@@ -220,8 +202,8 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
         kind: 'answered',
         response: {
           status: incoming.statusCode ?? 0,
-          headers: pairsOf(incoming.rawHeaders),
-          body: readBody(incoming, { place, idleTimeoutMs }),
+          headers: headerPairsOf(incoming.rawHeaders),
+          body: readBody(incoming, place, idleTimeoutMs),
           discard: () => incoming.destroy(),
         },
       })
@@ -272,12 +254,7 @@ function beforeConnected(error: HttpError, place: string): HttpError {
   return error
 }
 
-type BodyContext = { readonly place: string; readonly idleTimeoutMs: number }
-
-async function* readBody(
-  incoming: IncomingMessage,
-  { place, idleTimeoutMs }: BodyContext,
-): AsyncGenerator<Uint8Array, void, undefined> {
+async function* readBody(incoming: IncomingMessage, place: string, idleTimeoutMs: number): AsyncGenerator<Uint8Array> {
   const onSilence = (): void => {
     const hint = 'the server stopped in the middle of its answer; check that it is not overloaded or stopped'
     incoming.destroy(new HttpError('http/timeout', `${place} sent nothing for ${idleTimeoutMs} ms`, { hint }))
@@ -321,8 +298,4 @@ function flatten(headers: HttpHeaders, body: string | Uint8Array | undefined, ur
   if (!has('host')) flat.push('Host', url.host)
   if (body !== undefined && !has('content-length')) flat.push('Content-Length', String(Buffer.byteLength(body)))
   return flat
-}
-
-function pairsOf(raw: readonly string[]): HttpHeaders {
-  return Array.from({ length: raw.length / 2 }, (_, at) => [raw[at * 2] ?? '', raw[at * 2 + 1] ?? ''] as const)
 }

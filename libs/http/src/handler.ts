@@ -66,6 +66,10 @@ export function headerOf(headers: HttpHeaders, name: string): string | undefined
   return headers.find(([candidate]) => candidate.toLowerCase() === wanted)?.[1]
 }
 
+/** Converts Node's `rawHeaders`, a flat list of names and values. */
+export const headerPairsOf = (raw: readonly string[]): HttpHeaders =>
+  Array.from({ length: raw.length / 2 }, (_, at) => [raw[at * 2] ?? '', raw[at * 2 + 1] ?? ''] as const)
+
 /** The size limit for reading a body. */
 export type ReadOptions = { readonly sizeBytesMax?: number }
 

@@ -1,7 +1,9 @@
 /** Binds a server to a TCP port, a unix socket or a socket from systemd. */
+
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
+import type { Logger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
 import { errnoOf, HttpError, toHttpError } from './errors.ts'
 
@@ -22,6 +24,15 @@ export async function listenOn(server: Server, listen: ListenAddress): Promise<v
     })
   }
   if (listen.kind === 'unix') await chmod(listen.path, listen.mode ?? 0o660)
+}
+
+/** Like `listenOn`, and returns the bound address. From then on, errors of the server are logged. */
+export async function startListening(server: Server, listen: ListenAddress, log: Logger): Promise<ListenAddress> {
+  await listenOn(server, listen)
+  // An accept error, such as running out of file descriptors, loses that connection but must not crash the daemon.
+  const address = renderListenAddress(listen)
+  server.on('error', (error) => log.error('listener failed', { address, reason: error.message }))
+  return boundAddress(server, listen)
 }
 
 /**

@@ -1,4 +1,5 @@
 /** The fast listener: HTTP/1.1 directly on TCP and TLS sockets, without Node's HTTP server. */
+
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { silentLogger } from '@cluster/prelude'
@@ -8,7 +9,7 @@ import { evictOneIdle, processCapacity } from './capacity.ts'
 import { Deadlines } from './deadlines.ts'
 import { type ExchangeHandler, type ExchangeServeOptions, fullLimits } from './exchange.ts'
 import { Connection, type ConnectionContext } from './fast-connection.ts'
-import { boundAddress, listenOn, urlOf } from './listen-on.ts'
+import { startListening, urlOf } from './listen-on.ts'
 import { tooManyConnections } from './parse-head.ts'
 import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
@@ -28,18 +29,9 @@ const idleChecksPerTimeout = 4
  *
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
-export async function serveExchanges(
-  handler: ExchangeHandler,
-  {
-    listen,
-    tls,
-    access = {},
-    limits: given = {},
-    capacity = processCapacity(),
-    log = silentLogger,
-  }: ExchangeServeOptions,
-): Promise<HttpListener> {
-  const limits = fullLimits(given)
+export async function serveExchanges(handler: ExchangeHandler, options: ExchangeServeOptions): Promise<HttpListener> {
+  const { listen, tls, access = {}, capacity = processCapacity(), log = silentLogger } = options
+  const limits = fullLimits(options.limits ?? {})
   const shortestMs = Math.min(limits.headTimeoutMs, limits.bodyTimeoutMs, limits.stallTimeoutMs)
   const refusals = createRefusalLog(log, () => renderListenAddress(listen))
   const context: ConnectionContext = {
@@ -76,22 +68,11 @@ export async function serveExchanges(
     keepAliveInitialDelay: tcpKeepAliveMs,
   }
   const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
+  const tlsOptions = { ...socketOptions, ...clients?.options, handshakeTimeout: limits.headTimeoutMs }
   const server: Server =
-    clients === undefined
-      ? createServer(socketOptions, onConnection)
-      : clients.guard(
-          createTlsServer(
-            { ...socketOptions, ...clients.options, handshakeTimeout: limits.headTimeoutMs },
-            onConnection,
-          ),
-        )
+    clients?.guard(createTlsServer(tlsOptions, onConnection)) ?? createServer(socketOptions, onConnection)
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
-  await listenOn(server, listen)
-  // An accept error, such as running out of file descriptors, loses that connection but must not crash the daemon.
-  server.on('error', (error) =>
-    log.error('listener failed', { address: renderListenAddress(listen), reason: error.message }),
-  )
-  const address = boundAddress(server, listen)
+  const address = await startListening(server, listen, log)
   context.isUnix = address.kind === 'unix'
   context.guard = createBrowserGuard(listen, address, tls !== undefined, access)
 

@@ -1,14 +1,16 @@
 /** Runs a `Handler` on Node's HTTP server. */
+
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
-import { Readable } from 'node:stream'
+import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
-import { type BrowserAccess, type BrowserGuard, createBrowserGuard } from './browser-guard.ts'
+import { type BrowserGuard, createBrowserGuard } from './browser-guard.ts'
 import { type Capacity, processCapacity } from './capacity.ts'
 import { errnoOf } from './errors.ts'
+import type { ExchangeServeOptions } from './exchange.ts'
 import {
   bodyTooLarge,
   type Handler,
@@ -16,17 +18,17 @@ import {
   type HttpRequest,
   type HttpResponse,
   headerOf,
+  headerPairsOf,
   textResponse,
 } from './handler.ts'
 import { serveLimits } from './limits.ts'
-import { boundAddress, listenOn, urlOf } from './listen-on.ts'
+import { startListening, urlOf } from './listen-on.ts'
 import type { MemoryHolder } from './memory-budget.ts'
 import { tooMuchIncoming } from './parse-head.ts'
 import { peerOf } from './peer.ts'
 import { createRefusalLog, type RefusalLog } from './refusal-log.ts'
-import type { ServerTls } from './tls.ts'
 import { watchHandshakes } from './tls-handshakes.ts'
-import { refusalBody, refusalText } from './write-response.ts'
+import { mayHaveBody, refusalBody, refusalText } from './write-response.ts'
 
 /** The limits of a listener. The defaults are in `serveLimits`. */
 export type ServeLimits = {
@@ -46,19 +48,8 @@ export type ServeLimits = {
   readonly connectionsMax?: number
 }
 
-export type ServeOptions = {
-  readonly listen: ListenAddress
-  /** Serves HTTPS. With `ca`, clients must by default present a certificate from that CA. */
-  readonly tls?: ServerTls | undefined
-  /**
-   * The allowed `Origin` and `Host` headers. By default web pages are refused, and local listeners accept only known
-   * host names.
-   */
-  readonly access?: BrowserAccess
+export type ServeOptions = Omit<ExchangeServeOptions, 'limits'> & {
   readonly limits?: ServeLimits
-  /** The limits that are shared with other listeners. Default: the process-wide ones. */
-  readonly capacity?: Capacity
-  readonly log?: Logger
   /** Builds the response when the handler throws. Default: 400, 413 or 500 as plain text. */
   readonly onError?: (error: unknown, request: HttpRequest) => HttpResponse
 }
@@ -78,19 +69,16 @@ export type HttpListener = AsyncDisposable & {
  *
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
-export async function serve(
-  handler: Handler,
-  {
+export async function serve(handler: Handler, serveOptions: ServeOptions): Promise<HttpListener> {
+  const {
     listen,
     tls,
     access = {},
-    limits: given = {},
     capacity = processCapacity(),
     log = silentLogger,
     onError = answerToError,
-  }: ServeOptions,
-): Promise<HttpListener> {
-  const limits = { ...serveLimits, ...given }
+  } = serveOptions
+  const limits = { ...serveLimits, ...serveOptions.limits }
   const refusals = createRefusalLog(log, () => renderListenAddress(listen))
   const forced = new AbortController()
   let isClosing = false
@@ -138,12 +126,7 @@ export async function serve(
   })
   const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
   server.on('clientError', (error, socket) => refuse(error, socket))
-  await listenOn(server, listen)
-  // An accept error, such as running out of file descriptors, loses that connection but must not crash the daemon.
-  server.on('error', (error) =>
-    log.error('listener failed', { address: renderListenAddress(listen), reason: error.message }),
-  )
-  const address = boundAddress(server, listen)
+  const address = await startListening(server, listen, log)
   context = contextAt(address)
 
   const close = async (graceMs: number): Promise<void> => {
@@ -243,14 +226,14 @@ async function respond(response: HttpResponse, incoming: IncomingMessage, outgoi
   const isWhole = body === undefined || typeof body === 'string' || body instanceof Uint8Array
   // Do not drain for a streamed response, which may still be reading the request body.
   if (isWhole && !incoming.complete) await drain(incoming)
-  const mayHaveBody = status >= 200 && status !== 204 && status !== 304
-  if (isWhole && mayHaveBody && headerOf(headers, 'content-length') === undefined) {
+
+  if (isWhole && mayHaveBody(status) && headerOf(headers, 'content-length') === undefined) {
     flat.push('Content-Length', String(body === undefined ? 0 : Buffer.byteLength(body)))
   }
   // Close the connection, because the unread rest of the request would be parsed as the next request.
   if (!incoming.complete) flat.push('Connection', 'close')
   outgoing.writeHead(status, flat)
-  if (incoming.method === 'HEAD' || body === undefined || !mayHaveBody) {
+  if (incoming.method === 'HEAD' || body === undefined || !mayHaveBody(status)) {
     outgoing.end()
   } else if (typeof body === 'string' || body instanceof Uint8Array) {
     outgoing.end(body)
@@ -310,8 +293,7 @@ function requestOf(
   if (lengthBytes > bodySizeBytesMax) {
     return { kind: 'refused', answer: textResponse(413, bodyTooLarge(bodySizeBytesMax).message) }
   }
-  const { rawHeaders: raw } = incoming
-  const headers = Array.from({ length: raw.length / 2 }, (_, at) => [raw[at * 2] ?? '', raw[at * 2 + 1] ?? ''] as const)
+  const headers = headerPairsOf(incoming.rawHeaders)
   const value: HttpRequest = {
     method: incoming.method ?? '',
     target,
@@ -361,14 +343,8 @@ const errorFields = (error: unknown): Readonly<Record<string, unknown>> => ({
 })
 
 /** Responds to input that Node's parser rejected, if the socket is still writable. */
-function refuse(
-  error: Error,
-  socket: { writable: boolean; end: (text: string) => unknown; destroy: () => unknown },
-): void {
-  if (!socket.writable || errnoOf(error) === 'ECONNRESET') {
-    socket.destroy()
-    return
-  }
+function refuse(error: Error, socket: Duplex): void {
+  if (!socket.writable || errnoOf(error) === 'ECONNRESET') return void socket.destroy()
   const [status, text] = refusals[errnoOf(error) ?? ''] ?? ['400 Bad Request', `not valid HTTP: ${error.message}`]
   const body = `${text}\n`
   socket.end(

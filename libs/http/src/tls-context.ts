@@ -3,6 +3,7 @@
  * peer. OpenSSL validates the chain first. Our policy then also refuses revoked certificates, weak keys, a missing
  * extKeyUsage, and names that are only in the common name (docs/security.md).
  */
+
 import { constants } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { type ConnectionOptions, createSecureContext, type SecureContextOptions } from 'node:tls'
@@ -20,9 +21,8 @@ import {
   renderTrustStore,
 } from '@cluster/pki'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
-import { HttpError } from './errors.ts'
 import { chainOf } from './server-certificates.ts'
-import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles } from './tls.ts'
+import { type ClientTls, loadTlsFiles, orTlsFileError, type TlsCredentials, type TlsFiles } from './tls.ts'
 
 /** The reason why a peer's certificate is refused. */
 export type PeerRefusal = {
@@ -129,7 +129,7 @@ export class TlsContext {
       const next = { ...this.#options, ...loadTlsFiles(files) }
       if (!isSame(next, this.#options)) {
         this.#take(next)
-        this.#log.info('certificates read again', { files: namesOf(files) })
+        this.#log.info('certificates read again', { files: pathsOf(files).join(', ') })
       }
       this.#seen = seen
       this.#failure = undefined
@@ -198,28 +198,19 @@ const rankOf = ({ kind }: CertificateFinding): number => {
 }
 const byImportance = (one: CertificateFinding, other: CertificateFinding): number => rankOf(one) - rankOf(other)
 
-const namesOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): string =>
-  [certFile, keyFile, caFile, crlFile].filter((file) => file !== undefined).join(', ')
+const pathsOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): readonly string[] =>
+  [certFile, keyFile, caFile, crlFile].filter((file) => file !== undefined)
 
-const stampOf = ({ certFile, keyFile, caFile, crlFile }: TlsFiles): string =>
-  [certFile, keyFile, caFile, crlFile]
-    .filter((file) => file !== undefined)
-    .map((file) => {
-      const { ino, size, mtimeNs, ctimeNs } = statSync(file, { bigint: true })
-      return `${ino} ${size} ${mtimeNs} ${ctimeNs}`
-    })
-    .join()
+function stampOf(files: TlsFiles): string {
+  const stats = pathsOf(files).map((file) => statSync(file, { bigint: true }))
+  return stats.map(({ ino, size, mtimeNs, ctimeNs }) => `${ino} ${size} ${mtimeNs} ${ctimeNs}`).join()
+}
 
 const isSame = (one: TlsCredentials, other: TlsCredentials): boolean =>
   one.key === other.key && one.cert === other.cert && one.ca === other.ca && one.crl === other.crl
 
-function readFrom<Value>(place: string, read: () => Value): Value {
-  try {
-    return read()
-  } catch (cause) {
-    throw new HttpError('http/tls-file', `${place} cannot be used`, { hint: 'expected PEM text', cause })
-  }
-}
+const readFrom = <Value>(place: string, read: () => Value): Value =>
+  orTlsFileError(`${place} cannot be used`, 'expected PEM text', read)
 
 /** The fields that identify a certificate in a log line. */
 export const describeCertificate = ({ subject, issuer, serial }: Certificate) => ({

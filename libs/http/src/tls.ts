@@ -128,35 +128,26 @@ export async function tlsWarnings(
 const isFor = (certificate: X509Certificate, name: string): boolean =>
   (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
 
-function readPem(file: string): string {
+/** Runs `read`, and converts its error to `http/tls-file`. */
+export function orTlsFileError<Value>(message: string, hint: string, read: () => Value): Value {
   try {
-    return readFileSync(file, 'utf8')
+    return read()
   } catch (cause) {
-    throw new HttpError('http/tls-file', `${file} cannot be read`, {
-      hint: 'check the path, and that this user can read it',
-      cause,
-    })
+    throw new HttpError('http/tls-file', message, { hint, cause })
   }
+}
+
+function readPem(file: string): string {
+  const hint = 'check the path, and that this user can read it'
+  return orTlsFileError(`${file} cannot be read`, hint, () => readFileSync(file, 'utf8'))
 }
 
 function certificateOf(pem: string, file: string): X509Certificate {
-  try {
-    return new X509Certificate(pem)
-  } catch (cause) {
-    throw new HttpError('http/tls-file', `${file} contains no certificate`, {
-      hint: 'expected PEM text: -----BEGIN CERTIFICATE-----',
-      cause,
-    })
-  }
+  const hint = 'expected PEM text: -----BEGIN CERTIFICATE-----'
+  return orTlsFileError(`${file} contains no certificate`, hint, () => new X509Certificate(pem))
 }
 
 function privateKeyOf(pem: string, file: string): KeyObject {
-  try {
-    return createPrivateKey(pem)
-  } catch (cause) {
-    throw new HttpError('http/tls-file', `${file} contains no usable private key`, {
-      hint: 'expected PEM text without a passphrase: -----BEGIN PRIVATE KEY-----',
-      cause,
-    })
-  }
+  const hint = 'expected PEM text without a passphrase: -----BEGIN PRIVATE KEY-----'
+  return orTlsFileError(`${file} contains no usable private key`, hint, () => createPrivateKey(pem))
 }

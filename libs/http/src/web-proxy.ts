@@ -23,15 +23,8 @@ export const throughWebProxy = (client: Pick<HttpClient, 'fetch'>, proxyUrl: str
 
 function openTunnel(proxyUrl: string, to: string, { signal, timeToHeadersMs = 10_000 }: FetchRequest): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    const options = {
-      method: 'CONNECT',
-      path: to,
-      headers: { Host: to },
-      agent: false,
-      timeout: timeToHeadersMs,
-      signal,
-    }
-    const request = httpRequest(proxyUrl, options)
+    const options = { method: 'CONNECT', path: to, headers: { Host: to }, timeout: timeToHeadersMs, signal }
+    const request = httpRequest(proxyUrl, { ...options, agent: false })
     const fail = (why: string): void => {
       request.socket?.destroy()
       reject(new HttpError('http/unreachable', `the web proxy ${proxyUrl} does not connect to ${to}: ${why}`))

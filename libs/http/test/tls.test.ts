@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { connect as connectHttp2 } from 'node:http2'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { connect as connectTls } from 'node:tls'
 import { chainWithExtension, unusualChains } from '@cluster/testing/support/openssl-chains'
 import { type SelfSignedOptions, selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -18,6 +20,7 @@ import {
   tlsWarnings,
   wasNotSent,
 } from '../src/index.ts'
+import { skipIssuerDetails } from '../src/server-certificates.ts'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {
@@ -180,6 +183,19 @@ describe('the certificate of a server', () => {
     const chain = await fetchServerCertificates(`https://127.0.0.1:${port}`, { timeoutMs })
     return chain.map((bytes) => new X509Certificate(bytes).toString())
   }
+
+  it('can be read from the socket of a destroyed HTTP/2 session', async () => {
+    const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: server })
+    toStop.push(() => listener.close(0))
+    const socket = connectTls({ host: '127.0.0.1', port: Number(new URL(listener.url).port), ca: server.cert })
+    toStop.push(() => socket.destroy())
+    await once(socket, 'secureConnect')
+    const session = connectHttp2(listener.url, { createConnection: () => socket })
+    skipIssuerDetails(session.socket)
+    session.destroy()
+    // Node makes this call at the end of a handshake, even if the session is gone by then.
+    expect(socket.getPeerCertificate().raw).toEqual(new X509Certificate(server.cert).raw)
+  })
 
   it('can be fetched without a client certificate, even if the server requires one', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: { ...server, ca: visitor.cert } })
