@@ -12,7 +12,7 @@ const text = (initial: string, help: string): Flag<string> => stringFlag({ defau
 
 const toggle = (initial: boolean, help: string): Flag<boolean> => booleanFlag({ default: initial, help })
 
-/** Decimal only, unlike `integerFlag`. */
+/** An integer flag that accepts only decimal digits, unlike `integerFlag`. */
 const whole = (initial: number, help: string): Flag<number> => {
   const flag = integerFlag({ default: initial, help })
   return { ...flag, parse: (given) => (/x/i.test(given) ? err('expected a whole number') : flag.parse(given)) }
@@ -20,7 +20,7 @@ const whole = (initial: number, help: string): Flag<number> => {
 
 const render = (items: readonly string[]): string => items.join(',')
 
-/** Comma separated, not trimmed. */
+/** A flag with a comma-separated list. Spaces around the items are kept. */
 const list = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   defineFlag({ default: initial, help }, { placeholder: 'A,B,…', parse: (given) => ok(given.split(',')), render })
 
@@ -83,7 +83,7 @@ const watching = {
   v: whole(0, 'above 0: debug messages'),
 }
 
-/** In the order of the help text. */
+/** The flags by section of the help text, in its order. */
 export const flagGroups = {
   store: storeFlags,
   'external interface': externalInterface,

@@ -3,7 +3,7 @@ import { oneLine, renderLogFields } from '@cluster/daemon'
 import { renderGoLogTime } from '@cluster/go-text'
 import type { Logger } from '@cluster/prelude'
 
-/** Info, warning, error. */
+/** glog's level letters for info, warning and error. */
 type GlogLevel = 'I' | 'W' | 'E'
 
 export type GlogOptions = {

@@ -1,6 +1,6 @@
 /**
- * flanneld as a library. In this order: configuration and link, device, lease, filter rules and subnet file, then the
- * leases of all machines into the kernel, until it stops. Only a lost lease leads back to an earlier step.
+ * flanneld as a library. It reads the configuration, finds the external interface, creates the device, acquires a
+ * lease, and writes the subnet file and filter rules. It then keeps the kernel in sync with all leases until it stops.
  */
 
 import { defaultNetworkPrefix } from '@cluster/subnet'

@@ -1,4 +1,4 @@
-/** Several networks on one machine, as with `--networks` of release 0.5. */
+/** Runs several overlay networks on one machine, like `--networks` of flannel 0.5. */
 import type { Flannel, FlannelEnd } from './options.ts'
 
 /**

@@ -23,13 +23,16 @@ export type FlannelConfig = {
   readonly lookIntervalMs?: number
   /** How often to check the filter rules [`--iptables-resync`, 5 s]. */
   readonly filterIntervalMs?: number
-  /** When another machine has taken the subnet of this machine: end, so that the machine starts anew, or take another subnet. Default `stop`. */
+  /**
+   * The reaction when another machine has taken this machine's subnet: `stop` ends `run`, and `reallocate` acquires
+   * another subnet. Default `stop`.
+   */
   readonly onLeaseTaken?: 'stop' | 'reallocate'
   /** How long to wait for an external interface at the start. Default 60 s. */
   readonly externalDeadlineMs?: number
   /** How long to race with other machines for a free subnet. Default 2 min. */
   readonly acquireDeadlineMs?: number
-  /** udp: pass packets only from machines of the network and from their own subnets. Default true. */
+  /** For the udp backend: accept packets only from peers, and only with a source in the peer's subnet. Default true. */
   readonly checkSources?: boolean
 }
 
@@ -40,7 +43,7 @@ export type FlannelOptions = {
   /** The network's name in multi-network mode; its keys are below `prefix/name`. */
   readonly name?: string | undefined
   readonly kernel: Kernel
-  /** The data plane of udp. Absent: a network with that backend is refused. */
+  /** Opens the data plane of the udp backend. Without it, a network with that backend is refused. */
   readonly openUdpTunnel?: OpenUdpTunnel
   /** The file from which container runtimes read the subnet. Default: kept in memory. */
   readonly subnetFile?: SubnetFile | undefined

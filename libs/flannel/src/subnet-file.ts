@@ -4,7 +4,7 @@ export type SubnetFile = {
   readonly read: (signal?: AbortSignal) => Promise<string | undefined>
   /** Replaces the file in one step, making its directory. Throws when it cannot. */
   readonly write: (text: string, signal?: AbortSignal) => Promise<void>
-  /** Removes the file; for cleanup only. Absent already: nothing happens. */
+  /** Removes the file, if it exists. Only `cleanup` calls this. */
   readonly remove: () => Promise<void>
 }
 

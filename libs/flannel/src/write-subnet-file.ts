@@ -6,7 +6,7 @@ import type { SubnetFile } from './subnet-file.ts'
 /** The datagram size that every IPv4 host must accept (RFC 791). */
 const mtuSmall = 576
 
-/** Writes the file for this MTU. Throws what the file throws. */
+/** Writes the subnet file with this MTU. Errors of the `SubnetFile` port are passed on. */
 export type WriteSubnetFile = (mtu: number, signal: AbortSignal) => Promise<void>
 
 export function createSubnetFileWriter(

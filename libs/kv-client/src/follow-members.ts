@@ -27,7 +27,7 @@ const syncIntervalMs = 10_000
 export async function followMembers(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, before = '', keep, list, clock, random, log } = options
   const given = endpoints.all
-  // Never from https to http.
+  // Use only URLs with a scheme of the configured endpoints, so that a member cannot downgrade https to http.
   const schemes = given.map((url) => new URL(url).protocol)
   const usable = (urls: readonly string[]): readonly string[] =>
     urls.flatMap((url) => (URL.canParse(url) && schemes.includes(new URL(url).protocol) ? [new URL(url).origin] : []))

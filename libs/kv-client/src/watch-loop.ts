@@ -36,9 +36,9 @@ type WatchOptions = Connection & {
 const pendingMax = 100_000
 
 /**
- * Events below the prefix, keys as on the wire; returns when the signal fires.
- *
- * @throws KvError `kv/compacted`; `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused` when no endpoint serves
+ * Yields the events below the prefix, with the client's namespace in their keys. Returns when the signal aborts.
+ * @throws KvError `kv/compacted`; `kv/unavailable`, `kv/timeout`, `kv/invalid-answer` or `kv/refused` if all endpoints
+ *   fail
  */
 export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly KvEvent[], void, undefined> {
   const stopping = new AbortController()

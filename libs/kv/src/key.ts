@@ -75,7 +75,7 @@ export function compareKeys(left: Key, right: Key): number {
 
 const liftPairs = (unit: number): number => (unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit)
 
-/** `compareKeys` for entries. */
+/** Orders entries by key, as `compareKeys` does. */
 export const compareEntries = (left: KvEntry, right: KvEntry): number => compareKeys(left.key, right.key)
 
 /** Replaces lone surrogates with U+FFFD, as a round trip through UTF-8 does. */

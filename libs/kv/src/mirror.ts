@@ -5,7 +5,7 @@
 import { isBelow } from './key.ts'
 import type { Key, KvEntry, KvEvent, KvSnapshot, Revision } from './kv.ts'
 
-/** What a snapshot or a batch of events did to the mirror. */
+/** The effect of a snapshot or a batch of events on the mirror. */
 export type MirrorChange =
   | {
       readonly kind: 'moved'

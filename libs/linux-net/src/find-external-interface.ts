@@ -7,7 +7,7 @@ import type { ProgramHost } from './run-program.ts'
 import { chooseExternalInterface, type ExternalInterface, type InterfaceOptions } from './state/external-interface.ts'
 import type { RouteLookup } from './state/kernel.ts'
 
-/** What to look for, and for how long. */
+/** The criteria for the interface, and how long to wait for it. */
 export type FindInterfaceOptions = ProgramHost &
   InterfaceOptions & {
     /** How long to retry, because the default route may appear late during boot. Default 0: one attempt. */

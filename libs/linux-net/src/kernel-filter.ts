@@ -91,7 +91,7 @@ export class SystemFilter implements KernelFilter {
     return stdout.split('\n').flatMap((line) => line.trim() || [])
   }
 
-  /** The save program reads the tables that exist; `iptables -S` would make them. */
+  /** Uses `iptables-save`, which reads only existing tables; `iptables -S` would create them. */
   #save(family: 'ip' | 'ip6', signal: AbortSignal | undefined): Promise<string> {
     return this.#run([`${family}tables-save`], { signal })
   }

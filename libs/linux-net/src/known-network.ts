@@ -43,7 +43,7 @@ export class KnownNetwork {
           this.#ours.has(event.device) || event.device === this.#underlay || isInsideAny(this.#networks, event.address)
         )
       case 'route':
-        // fe80::/64 and the like come and go with each device
+        // The kernel adds and removes routes such as fe80::/64 with each device, so its own routes are ignored.
         if (isInsideAny(this.#networks, event.destination)) return true
         return event.protocol !== 'kernel' && event.device !== undefined && this.#ours.has(event.device)
       case 'neighbour':
@@ -66,7 +66,7 @@ export class KnownNetwork {
         return this.#model.hasAddress(event.device, event.address) === event.gone
       case 'route': {
         const known = this.#model.routesTo(event.destination).some(({ gateway, device, protocol }) => {
-          // the kernel chose the link of a route that was made without one
+          // If a route was added without a device, the kernel chose one, so any device matches.
           const same = gateway === event.gateway && (device === undefined || device === event.device)
           return same && (protocol === event.protocol || event.protocol === 'unknown')
         })

@@ -49,7 +49,8 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   if (neighbourState.test(words.at(-1) ?? '')) return neighbourOf(gone, words)
   if (after('table') !== undefined && after('table') !== 'main' && after('table') !== '254') return undefined
 
-  // blackhole, unreachable … of the main table, as numbers with -N: the destination is the second word
+  // A typed route (blackhole, unreachable) starts with its type, which `-N` prints as a number. The destination
+  // follows.
   if (isDestination(second) && /^([a-z]+|\d+)$/.test(first)) {
     return { kind: 'route', gone, destination: normaliseDestination(second, familyOf(text)), protocol: 'unknown' }
   }

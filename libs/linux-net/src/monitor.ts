@@ -3,7 +3,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { type ProgramHost, spawnError, startProgram } from './run-program.ts'
 
-/** Receives lines, and the moments after which lines may be missing. */
+/** Receives the monitor's lines, and is told when some may have been lost. */
 export type MonitorListener = {
   readonly onLine: (line: string) => void
   /** Events may have been missed: the monitor started or restarted, or the netlink buffer overflowed. */
@@ -31,7 +31,7 @@ export function startMonitor(host: ProgramHost, listener: MonitorListener): Asyn
       partial = lines.pop() ?? ''
       for (const line of lines) if (line !== '') listener.onLine(line)
     })
-    // "netlink receive error No buffer space available": changes came faster than they were read
+    // `ip monitor` prints "No buffer space available" when the netlink buffer overflowed and events were lost.
     one.stderr.setEncoding('utf8').on('data', (chunk: string) => listener.onGap(chunk.trim()))
     await new Promise<void>((resolve, reject) => {
       one.once('spawn', () => listener.onGap('the watch on the kernel starts'))

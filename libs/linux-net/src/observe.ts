@@ -8,9 +8,9 @@ import type { NetworkState } from './state/network-state.ts'
 import { isAddress } from './state/prefix.ts'
 
 export type ObserveOptions = {
-  /** Routes of IPv6, too. */
+  /** Also read the IPv6 routes. */
   readonly ipv6?: boolean
-  /** Forwarding entries, too; default true. */
+  /** Also read the FDB entries. Default true. */
   readonly forwarding?: boolean
   readonly signal?: AbortSignal | undefined
 }

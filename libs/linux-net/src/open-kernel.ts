@@ -16,7 +16,7 @@ import type { Ownership } from './state/ownership.ts'
 import { PendingChange } from './state/pending-change.ts'
 import { watchDrops } from './watch-drops.ts'
 
-/** How to open the kernel. */
+/** The options of `openKernel`. */
 export type KernelOptions = ProgramHost & {
   /** Where filter rules go; absent: iptables where the host uses it, else nft, else iptables. */
   readonly filterMode?: FilterMode

@@ -3,7 +3,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import type { Clock } from '@cluster/prelude'
 import { LinuxNetError, programMissing } from './errors.ts'
 
-/** How to start programs here. */
+/** The settings for running `ip`, `bridge`, `nft` and the other programs on this host. */
 export type ProgramHost = {
   /** A prefix for every command, such as `ip netns exec NAME`; default none. */
   readonly prefix?: readonly string[]

@@ -82,7 +82,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly how: 'adopted' | 'created'
       readonly key: string
       readonly subnet: Subnet
-      /** Absent: a reservation. */
+      /** Absent for a reservation, which never expires. */
       readonly ttlSeconds?: number | undefined
     }
   /** Final: no subnet could be acquired. */
@@ -122,7 +122,7 @@ export function beginAllocation<Listed extends ListedLease>(
   return { step: { kind: 'list' }, applicant, policy, following: [], obsolete: [], attempts: 0, lost: [] }
 }
 
-/** Whether nothing is left to do. */
+/** Whether the allocation has ended, with a subnet or with an error. */
 export const isFinished = ({ step }: Allocation): boolean => step.kind === 'acquired' || step.kind === 'failed'
 
 /** Advances an allocation with the result of its current step. A finished allocation is returned unchanged. */

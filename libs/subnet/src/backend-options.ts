@@ -4,10 +4,10 @@ import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import type { ConfigProblem } from './config-members.ts'
 import type { NetworkConfig } from './network-config.ts'
 
-/** Packets in UDP datagrams, through a TUN device and a process. */
+/** Options of the udp backend, which tunnels packets through a TUN device and this process. */
 export type UdpOptions = { readonly type: 'udp'; readonly port: number }
 
-/** Packets in VXLAN, by the kernel. */
+/** Options of the vxlan backend, where the kernel encapsulates the packets. */
 export type VxlanOptions = {
   readonly type: 'vxlan'
   /** 0 to 2^24 - 1; the device is `flannel.VNI`. */
@@ -15,17 +15,17 @@ export type VxlanOptions = {
   /** 0: the kernel's default, 8472. */
   readonly port: number
   readonly gbp: boolean
-  /** Plain routes to machines on our own link. */
+  /** Use plain routes instead of the tunnel for peers on the same link. */
   readonly directRouting: boolean
   readonly learning: boolean
   /** Overrides the MTU of the external interface. */
   readonly mtu?: number
 }
 
-/** Plain routes through the other machines. */
+/** The host-gw backend, which routes through the other machines, has no options. */
 export type HostGwOptions = { readonly type: 'host-gw' }
 
-/** Subnets only, no data path. */
+/** The alloc backend, which only allocates subnets, has no options. */
 export type AllocOptions = { readonly type: 'alloc' }
 
 /** The options of each backend in the network configuration. */

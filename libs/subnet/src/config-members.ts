@@ -26,15 +26,18 @@ import { unquoted } from './lease.ts'
 export type ConfigProblem = {
   /** `rule`: a constraint on lengths or bounds is violated; the message is exactly that of the flannel release. */
   readonly kind: 'bad-json' | 'bad-cidr' | 'bad-ip' | 'bad-backend' | 'rule'
-  /** The thing, what was expected and what was found. */
+  /** Names the setting, the expected value and the value that was found. */
   readonly message: string
-  /** What to do about it. */
+  /** A remedy for the operator. */
   readonly hint: string
 }
 
 /** The differences in validation between flannel releases. */
 export type ProfileRules = {
-  /** `loose`: only that a subnet fits into the network; `strict`: four subnets, alignment, lengths. */
+  /**
+   * `loose` checks only that a subnet fits into the network. `strict` also requires four subnets, aligned bounds and
+   * valid lengths.
+   */
   readonly sanity: 'loose' | 'strict'
   /** Whether an absent Network, or 0.0.0.0/0, is refused. */
   readonly needsNetwork: boolean
@@ -52,7 +55,7 @@ export type FamilyMembers<Net, Ip> = {
   readonly subnetMax: Ip
 }
 
-/** All members as written. */
+/** The fields of a configuration as written, before defaults and validation. */
 export type ConfigMembers = {
   readonly enableIpv4: boolean
   readonly enableIpv6: boolean

@@ -8,13 +8,13 @@ import { gateway4, gateway6, type SubnetEnv } from './subnet-env.ts'
 
 /** The flags of `mk-docker-opts.sh`. */
 export type DockerFlags = {
-  /** `-i`: one variable per option; both when neither is asked for. */
+  /** `-i`: print one variable for each option. Without `-i` and `-c`, both forms are printed. */
   readonly individual?: boolean
   /** `-c`: all options in one variable. */
   readonly combined?: boolean
   /** `-k`: the name of that variable, `DOCKER_OPTS`. */
   readonly combinedKey?: string
-  /** `-m`: nothing about masquerading, for an old docker. */
+  /** `-m`: leave out `--ip-masq`, which old docker releases do not know. */
   readonly withoutIpMasq?: boolean
 }
 
@@ -78,7 +78,7 @@ export type ContainerNetwork = {
   readonly name: string
 }
 
-/** The default names. */
+/** The default names of the bridge and of the podman network. */
 export const containerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'overlay' }
 
 /**
@@ -132,7 +132,7 @@ export function renderPodmanDefault({ subnet, ipv6Subnet, mtu }: SubnetEnv): str
   return `${JSON.stringify(network, null, 2)}\n`
 }
 
-/** A file, by its full path. */
+/** A configuration file to write: its absolute path and its content. */
 export type RenderedFile = { readonly path: string; readonly text: string }
 
 /**

@@ -49,7 +49,7 @@ export function lowestFree(
   ranges.sort((one, other) => Number(one.start - other.start))
   const free: bigint[] = []
   let index = 0
-  // The highest end of the ranges that begin before the subnet in question ends.
+  // The highest end address of the taken ranges that start before the current subnet ends.
   let reach = 0n
   for (let start = min; start <= max && free.length < countMax; ) {
     const base = start - (start % size)

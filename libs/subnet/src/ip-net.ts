@@ -21,10 +21,10 @@ const addresses4 = 2 ** 32
 const dot = '.'.charCodeAt(0)
 const zero = '0'.charCodeAt(0)
 
-/** The address of this number, modulo 2^32. */
+/** Brands a number as an IPv4 address, wrapping modulo 2^32. */
 export const toIp4 = (value: number): Ip4 => (((value % addresses4) + addresses4) % addresses4) as Ip4
 
-/** The address of this number, modulo 2^128. */
+/** Brands a number as an IPv6 address, wrapping modulo 2^128. */
 export const toIp6 = (value: bigint): Ip6 => BigInt.asUintN(128, value) as Ip6
 
 /** The address `0.0.0.0`, which stands for "not given". */
@@ -93,10 +93,13 @@ function parseDotted(text: string): Ip4 | undefined {
   return octets === 4 ? toIp4(value) : undefined
 }
 
-/** The dotted quad. */
+/** Formats an IPv4 address in dotted decimal. */
 export const formatIp4 = (ip: Ip4): string => [24, 16, 8, 0].map((shift) => (ip >>> shift) & 255).join('.')
 
-/** The address of IPv6 text, a dotted tail included; `undefined` for other text, for a dotted quad too. */
+/**
+ * Parses an IPv6 address, which may end in dotted decimal. Returns `undefined` for other text, including an IPv4
+ * address.
+ */
 export function parseIp6(text: string): Ip6 | undefined {
   const tail = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(text)
   if (tail !== null) {
@@ -149,8 +152,8 @@ function splitNet(text: string, bits: number): { readonly address: string; reado
   return { address: parts?.[1] ?? '', length: length <= bits ? length : undefined }
 }
 
-/** `10.5.34.0/24`. */
+/** Formats an IPv4 network in CIDR notation: `10.5.34.0/24`. */
 export const formatNet4 = ({ ip, length }: Net4): string => `${formatIp4(ip)}/${length}`
 
-/** `fc00:0:0:3::/64`. */
+/** Formats an IPv6 network in CIDR notation: `fc00:0:0:3::/64`. */
 export const formatNet6 = ({ ip, length }: Net6): string => `${formatIp6(ip)}/${length}`

@@ -55,7 +55,7 @@ export const leaseValueLengthMax = 65_536
 
 /** The key of a subnet, without the path: `10.5.34.0-24`, with IPv6 `10.5.34.0-24&fc00:0:0:3::-64`. */
 export function subnetKey({ v4, v6 }: Subnet): string {
-  // Without IPv4 the original writes the empty network in its place.
+  // For an IPv6-only subnet, the original flannel writes the empty IPv4 network.
   const key4 = v4 === undefined ? '0.0.0.0-0' : `${formatIp4(v4.ip)}-${v4.length}`
   return v6 === undefined ? key4 : `${key4}&${formatIp6(v6.ip)}-${v6.length}`
 }
@@ -86,7 +86,7 @@ export const subnetsOverlap = (one: Subnet, other: Subnet): boolean =>
 /** Whether the two are the same subnet, in both families. */
 export const sameSubnet = (one: Subnet, other: Subnet): boolean => subnetKey(one) === subnetKey(other)
 
-/** `10.5.34.0/24`, with IPv6 `10.5.34.0/24 and fc00:0:0:3::/64`: for people. */
+/** Formats a subnet for messages: `10.5.34.0/24`, or with IPv6 `10.5.34.0/24 and fc00:0:0:3::/64`. */
 export const describeSubnet = ({ v4, v6 }: Subnet): string =>
   [v4 && formatNet4(v4), v6 && formatNet6(v6)].filter((text) => text !== undefined).join(' and ')
 

@@ -16,22 +16,22 @@ export type ConfigProfile = 'ours' | 'v0.9.1' | 'v0.17.0' | 'v0.20.2' | 'v0.28.9
 export type Ipv6Config = {
   readonly network: Net6
   readonly subnetLength: number
-  /** First address of the lowest subnet that is given. */
+  /** The first address of the lowest subnet that may be allocated. */
   readonly subnetMin: Ip6
-  /** First address of the highest subnet that is given. */
+  /** The first address of the highest subnet that may be allocated. */
   readonly subnetMax: Ip6
 }
 
 /** A configuration with all defaults filled in. */
 export type NetworkConfig = {
-  /** False: the four IPv4 fields are as written, neither defaulted nor checked. */
+  /** If false, the four IPv4 fields are as written, without defaults or validation. */
   readonly enableIpv4: boolean
   readonly network: Net4
   /** Prefix length of each machine's subnet. */
   readonly subnetLength: number
-  /** First address of the lowest subnet that is given. */
+  /** The first address of the lowest subnet that may be allocated. */
   readonly subnetMin: Ip4
-  /** First address of the highest subnet that is given. */
+  /** The first address of the highest subnet that may be allocated. */
   readonly subnetMax: Ip4
   /** Present when IPv6 is enabled. */
   readonly ipv6?: Ipv6Config | undefined

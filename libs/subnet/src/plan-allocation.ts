@@ -21,7 +21,7 @@ import type { NetworkConfig } from './network-config.ts'
 
 /** A lease from a listing. Extra fields that the caller adds, such as a revision, are returned in the plan. */
 export type ListedLease = Lease & {
-  /** Without its path, as it stands in the store. */
+  /** The last segment of the lease's key in the store. */
   readonly key: string
   /** The revision that created the key. If absent, every other lease counts as older. */
   readonly createdRevision?: number | undefined
@@ -39,7 +39,7 @@ export type SubnetRequest = {
   readonly config: NetworkConfig
   /** Identifies the machine: a lease with this address is its own. */
   readonly publicIp: Ip4
-  /** Tells machines apart when IPv4 is off. */
+  /** Identifies the machine when IPv4 is disabled. */
   readonly publicIpv6?: Ip6 | undefined
   /** The subnet of the last run, from the subnet file. */
   readonly previous?: Subnet | undefined
@@ -103,13 +103,13 @@ export function planAllocation<Listed extends ListedLease>(
   return { deletions, outcome: { kind: 'create', ...candidate, reason: `Picking subnet in range ${range}` } }
 }
 
-/** Whether the lease belongs to the machine that asks. */
+/** Whether the lease belongs to the requesting machine. */
 export const isOwn = ({ config, publicIp, publicIpv6 }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4
     ? attributes.publicIp === publicIp && publicIp !== 0
     : publicIpv6 !== undefined && attributes.publicIpv6 === publicIpv6
 
-/** Whether the lease names a machine at all. */
+/** Whether the lease has the public address of a machine. */
 const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
@@ -117,13 +117,13 @@ const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
 export const isTooWide = ({ length }: { readonly length: number }, network: { readonly length: number }): boolean =>
   length <= network.length
 
-/** The plausible leases of other machines. */
+/** The leases of other machines, except those that cover the whole network. */
 function foreignLeases<Listed extends ListedLease>(
   applicant: SubnetRequest,
   { leases }: Listing<Listed>,
 ): readonly Listed[] {
   const { network, subnetLength, ipv6 } = applicant.config
-  // Release 0.9 accepts a network of one subnet.
+  // flannel 0.9 accepts a network that consists of one subnet, so such a lease is valid.
   const isWide4 = (net: Net4): boolean => isTooWide(net, network) && net.length < subnetLength
   const isWide6 = (net: Net6): boolean =>
     ipv6 !== undefined && isTooWide(net, ipv6.network) && net.length < ipv6.subnetLength

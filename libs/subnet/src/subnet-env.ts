@@ -17,7 +17,7 @@ import {
 } from './ip-net.ts'
 import type { Subnet } from './lease.ts'
 
-/** What the subnet file says. The IPv4 or the IPv6 pair may be absent, not both. */
+/** The variables of the subnet file. Either the IPv4 or the IPv6 pair may be absent, but not both. */
 export type SubnetEnv = {
   readonly network?: Net4 | undefined
   readonly subnet?: Net4 | undefined

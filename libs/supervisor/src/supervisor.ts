@@ -1,8 +1,7 @@
 /**
- * All units of one directory. It lives in the supervisor process, so units keep running while the program that loaded
- * them is away. The job queue decides which units start, stop and wait for others; a run (`service-run`, `timer-run`,
- * `target-run`) does the work for one unit. unit-table.ts connects the two; this file serves the
- * requests of managers.
+ * Manages all units of one directory, inside the supervisor process, so that they outlive the program that loaded them.
+ * The job queue orders starts and stops, and a controller for each unit type executes them; unit-table.ts connects the
+ * two. This file serves the requests of unit managers.
  */
 
 import { join } from 'node:path'

@@ -53,7 +53,7 @@ export const dockerOptions: Command<Context> = defineCommand({
     k: stringFlag({ default: 'DOCKER_OPTS', help: 'Name of the variable with all options' }),
   },
   argsMax: 0,
-  // As mk-docker-opts.sh.
+  // mk-docker-opts.sh exits with 1 on a usage error, not with 2.
   usageExitCode: 1,
   run: async (context, invocation) => {
     const { flags } = invocation

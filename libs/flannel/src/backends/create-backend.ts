@@ -1,4 +1,4 @@
-/** The backend that a network configuration asks for. */
+/** Selects the backend by `Backend.Type` of the network configuration. */
 import { backendOptions, type NetworkConfig } from '@cluster/subnet'
 import { match } from 'ts-pattern'
 import { FlannelError } from '../errors.ts'

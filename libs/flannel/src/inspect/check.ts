@@ -24,9 +24,9 @@ export type Hop = {
   readonly name: HopName
   /** `skipped`: the hop does not apply to this backend, or could not be checked. */
   readonly state: 'ok' | 'broken' | 'skipped'
-  /** What was found, and what was expected if that differs. */
+  /** The observed state, and the expected one if they differ. */
   readonly found: string
-  /** What to do about it; only when broken. */
+  /** A remedy for the operator; set only for a broken hop. */
   readonly remedy?: string
 }
 

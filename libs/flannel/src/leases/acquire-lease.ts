@@ -49,7 +49,7 @@ type Listed = ListedLease & { readonly revision: Revision }
 type Step = AllocationStep<Listed>
 type Done = { readonly answer: AllocationAnswer<Listed>; readonly revision?: Revision | undefined }
 
-/** Our error code for an allocation that failed. */
+/** Maps the allocator's error codes to this library's. */
 const codeOf = {
   'subnet/out-of-subnets': 'flannel/out-of-subnets',
   'subnet/taken': 'flannel/lease-taken',

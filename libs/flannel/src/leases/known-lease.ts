@@ -16,7 +16,7 @@ import { readStoredLease } from './stored-lease.ts'
 
 /** A parsed lease, with its addresses preformatted. */
 export type KnownLease = {
-  /** Without its path: `10.5.34.0-24`. */
+  /** The last segment of the lease's key: `10.5.34.0-24`. */
   readonly key: string
   readonly subnet: Subnet
   /** `10.5.34.0/24` */
@@ -32,7 +32,7 @@ export type KnownLease = {
   readonly ttlSeconds?: number | undefined
 }
 
-/** A key below `subnets` that is no usable lease. */
+/** A key below `subnets` that is not a valid lease. */
 export type InvalidKey = {
   /** The key for display: truncated, with control characters escaped. */
   readonly keyText: string

@@ -10,7 +10,7 @@ import type { FlannelPorts } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createLeaseCache, type LeaseCache } from './known-lease.ts'
 
-/** What changed in an update of the view. */
+/** The parts of the view that an update changed. */
 export type ViewChange = {
   /** A lease appeared, vanished or has another value. */
   readonly leasesChanged: boolean

@@ -94,7 +94,7 @@ export function topologyOf(
     if (!isInside) outside.push({ net, route })
     else if (route.gateway === undefined && route.device !== undefined) connected.push({ net, route })
   }
-  // Longest first, and of one length the one that the kernel prefers.
+  // Sort as the kernel chooses: longest prefix first, then lowest metric.
   outside.sort((one, other) => other.net.length - one.net.length || (one.route.metric ?? 0) - (other.route.metric ?? 0))
   const linkTo = (ip: Ip4): string | undefined => {
     const best = outside.find(({ net }) => contains4(net, ip))?.route
@@ -164,7 +164,10 @@ export function evaluateLease(
   return { kind: 'peer', lease, peer: { ...addresses, mac: data.mac, direct } }
 }
 
-/** Kinds of links that lead out of the machine; a bridge, dummy or veth inside the network is where containers are. */
+/**
+ * The link kinds that lead out of the machine. A bridge, dummy or veth inside the overlay network belongs to
+ * containers.
+ */
 const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
 
 /**

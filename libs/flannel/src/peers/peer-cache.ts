@@ -36,7 +36,7 @@ export function createPeerCache(
   events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
 ): PeerCache {
   let topology = topologyOf(emptyState, { network, devices: new Set() }, [])
-  /** By key. */
+  /** The last evaluation of each lease, by lease key. */
   const evaluated = new Map<string, { readonly lease: KnownLease; readonly decision: PeerDecision | undefined }>()
   const told = new Map<string, string>()
   let decisions: readonly PeerDecision[] = []

@@ -13,7 +13,7 @@ function alphabetOf(characters: string): Alphabet {
 
 const inPath = alphabetOf('$&+,/:;=@')
 const inQuery = alphabetOf('')
-inQuery[0x20] = 0x2b // a space is a plus
+inQuery[0x20] = 0x2b // A query encodes a space as `+`.
 
 /** A value may be text or, where it came from a file, any bytes. */
 export type V2Value = string | Uint8Array
@@ -63,7 +63,7 @@ export const canonicalKey = (key: string): string => {
   return key.endsWith('/') && path !== '/' ? `${path}/` : path
 }
 
-/** The path of the request for a key. */
+/** Builds the request path and query for a key: `/v2/keys/a?recursive=true`. */
 export function keyTarget(key: string, query: Fields = []): string {
   const path = `/v2/keys${escapePath(canonicalKey(key))}`
   return query.length === 0 ? path : `${path}?${encodeFields(query)}`

@@ -25,7 +25,7 @@ export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 't
 export type V2Health =
   | { readonly kind: 'healthy' }
   | { readonly kind: 'unclear' }
-  /** Some servers say why. */
+  /** `reason` is set if the server gives one, as kvd and newer etcd releases do. */
   | { readonly kind: 'unhealthy'; readonly reason?: string }
 
 export type V2Api = AsyncDisposable & {

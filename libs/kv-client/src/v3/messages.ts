@@ -34,9 +34,9 @@ const putRequest = message('PutRequest', { key: field.text(1), value: field.text
 const deleteRequest = message('DeleteRangeRequest', { key: field.text(1), rangeEnd: field.text(2) })
 
 const compareFields = {
-  /** 0 equal, 1 greater. */
+  /** `CompareResult`: 0 is EQUAL, 1 is GREATER. */
   result: field.int64(1),
-  /** 1 creation, 2 modification, 3 value. */
+  /** `CompareTarget`: 1 is CREATE, 2 is MOD, 3 is VALUE. */
   target: field.int64(2),
   key: field.text(3),
   createRevision: field.optional(field.int64(5)),
@@ -78,7 +78,7 @@ const watchRequest = message('WatchRequest', {
   ),
 })
 const eventFields = {
-  /** 0 put, 1 delete. */
+  /** `EventType`: 0 is PUT, 1 is DELETE. */
   type: field.int64(1),
   kv: field.message(2, () => keyValue),
   prevKv: field.message(3, () => keyValue),

@@ -30,9 +30,9 @@ type WatchOptions = Omit<ClientContext, 'members'> & {
 }
 
 /**
- * Events in the batches that the server makes; returns when the signal fires.
- *
- * @throws KvError `kv/compacted`; `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused` when no endpoint serves
+ * Yields events in the server's batches, and returns when the signal aborts.
+ * @throws KvError `kv/compacted`; `kv/unavailable`, `kv/timeout`, `kv/invalid-answer` or `kv/refused` if all endpoints
+ *   fail
  */
 export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly KvEvent[], void, undefined> {
   const { members, endpoints, clock, random, log, first, end, signal, clusterId } = options

@@ -74,7 +74,7 @@ type LinkChanges = NetworkPlan & {
   readonly usable: ReadonlySet<string>
   /** The usable devices that are owned; only they get addresses, neighbours and FDB entries. */
   readonly ours: ReadonlySet<string>
-  /** Devices whose routes, neighbours … vanish with them. */
+  /** The devices that the plan deletes. The kernel removes their routes and neighbours with them. */
   readonly vanishing: ReadonlySet<string>
 }
 
@@ -173,7 +173,7 @@ function diffForwarding({ desired, observed, kept, ours }: Scope): Changes {
       wanted.set(entry.mac, entry)
       const [first, more] = [present.first(entry.mac), present.more(entry.mac)]
       const same = first?.remote === entry.remote || more.some(({ remote }) => remote === entry.remote)
-      // replace changes the first remote of a MAC and leaves the others
+      // `bridge fdb replace` changes only the first remote of a MAC address, and leaves the others.
       if (!same) upsert.push({ kind: 'replace-forwarding-entry', entry })
     }
     for (const entry of there) {
@@ -221,7 +221,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const upsert: NetworkCommand[] = []
   const remove: NetworkCommand[] = []
   const refusals: Refusal[] = []
-  /** The observed route that stays, or is replaced, by key. */
+  /** For each route key, the observed route that stays or is replaced. */
   const settled = new Map<string, Route | undefined>()
   const deleted = new Set<Route>()
   for (const route of desired.routes) {
@@ -240,7 +240,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
       continue
     }
     const match = more.find((other) => sameRoute(route, protocol, other))
-    // replace changes the first route of a destination and metric and leaves the others
+    // `ip route replace` changes only the first route with this destination and metric, and leaves the others.
     settled.set(key, match ?? first)
     if (match !== undefined) continue
     // Delete duplicates first: after the replace, a delete by this gateway would hit the new route.

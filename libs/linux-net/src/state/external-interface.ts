@@ -11,7 +11,7 @@ export type InterfaceOptions = {
   readonly interfaces?: readonly string[]
   /** Unanchored patterns, tried in order after all `interfaces`: each against every link's address, then against names. */
   readonly patterns?: readonly string[]
-  /** Tried last: the link on the way to each of these addresses. */
+  /** Tried last: the interface of the route to each of these addresses. */
   readonly canReach?: readonly string[]
   /** For the overlay over IPv6: the link's IPv6 address is needed, too. */
   readonly family?: 'ipv4' | 'ipv6' | 'both'
@@ -111,7 +111,7 @@ function byReach(state: NetworkState, address: string, lookup: RouteLookup | und
 
 function byDefaultRoute(state: NetworkState, family: Family): Choice {
   const destination = family === 'ipv6' ? '::/0' : '0.0.0.0/0'
-  // the kernel lists the lowest metric first
+  // The kernel lists the route with the lowest metric first.
   const route = state.routes.find((candidate) => candidate.destination === destination && candidate.type === undefined)
   if (route === undefined) return err('Unable to find default route')
   const link = state.links.find(({ name }) => name === route.device)
@@ -149,7 +149,9 @@ const notUnicast = [
   ...parsePrefixes(['::/127', 'fe80::/10', 'ff00::/8']),
 ]
 
-/** The original's patterns may begin with flags, `(?i)eth`, which are flags of the whole expression here. */
+/**
+ * Go's patterns may start with inline flags, such as `(?i)eth`. JavaScript takes them as flags of the whole expression.
+ */
 function expressionOf(pattern: string): RegExp {
   const flags = /^\(\?([ims]+)\)/.exec(pattern)
   return new RegExp(pattern.slice(flags?.[0].length ?? 0), flags?.[1] ?? '')

@@ -14,18 +14,20 @@ export type OverlayFilter = {
   /** This machine's part of it: `10.5.34.0/24`. */
   readonly subnet: string
   /**
-   * From the overlay to elsewhere: masqueraded, multicast excepted. From elsewhere to other machines' subnets:
-   * masqueraded. Inside the overlay and from elsewhere to the own subnet: left alone.
+   * Masquerade packets that leave the overlay (except multicast), and packets from outside to other machines' subnets.
    */
   readonly masquerade: boolean
-  /** From and to the overlay: accepted where packets are forwarded. */
+  /** Accept forwarded packets from and to the overlay. */
   readonly forward: boolean
 }
 
 /** The current rules of one network, as `nft` or `iptables-save` prints them. */
 export type ObservedFilter = {
   readonly mode: FilterMode
-  /** nft: the table's lines. iptables: rules of our chains and jumps to them, each with its table in front. */
+  /**
+   * For nft, the lines of our table. For iptables, the rules of our chains and the jumps to them, each prefixed with
+   * its table.
+   */
   readonly lines: readonly string[]
 }
 
@@ -170,7 +172,7 @@ function iptablesScript(filter: OverlayFilter, { lines: observed }: ObservedFilt
   ].join('\n')
 }
 
-/** Missing and surplus lines; with the same lines in another order within a chain, all of them. */
+/** Returns the missing and surplus lines. If only the order within a chain differs, all lines count as missing. */
 function lineDifferences(wanted: readonly string[], observed: readonly string[]): readonly string[] {
   const chainOf = (line: string): string => (/^\w+ -[AN] /.test(line) ? line.split(' ').slice(0, 3).join(' ') : '')
   const byChain = (lines: readonly string[]): string =>

@@ -19,7 +19,7 @@ export type FailureReason =
   | 'unreachable'
   /** The object already exists. */
   | 'exists'
-  /** Not tried, because making its device failed before. */
+  /** The command was not tried, because its device could not be created. */
   | 'skipped'
   | 'other'
 
@@ -52,7 +52,7 @@ export type RouteLookup = {
 /** A change that this port did not make. The caller should observe again. */
 export type KernelChange = {
   readonly kind: 'link' | 'address' | 'route' | 'neighbour' | 'forwarding' | 'unknown'
-  /** What the monitor printed, for the log. */
+  /** The line that `ip monitor` printed, for the log. */
   readonly text: string
 }
 

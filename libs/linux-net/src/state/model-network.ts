@@ -17,14 +17,14 @@ import {
 import { isConnected } from './ownership.ts'
 import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
 
-/** Why the model's kernel does not do a command. */
+/** Why the model rejects a command, with the error text that the kernel would give. */
 export type ModelRefusal = { readonly reason: FailureReason; readonly text: string }
 
 /** A machine's network that changes with each command. */
 export class ModelNetwork {
   readonly #links = new Map<string, Link>()
   readonly #addresses = new Map<string, Address>()
-  /** Several by destination and metric, in the kernel's order. */
+  /** The routes by destination and metric. Routes with the same key are in the kernel's order. */
   readonly #routes = new Map<string, readonly Route[]>()
   readonly #neighbours = new Map<string, Neighbour>()
   readonly #forwarding = new Map<string, readonly ForwardingEntry[]>()

@@ -89,7 +89,9 @@ export function isOurRoute(
   return isInsideAny(networks, route.destination)
 }
 
-/** A route as the original makes one: a gateway on the external link, and nothing more. */
+/**
+ * Whether a route looks like one of the original flanneld: a gateway on the underlay link, without metric or source.
+ */
 const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string | undefined): boolean =>
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 

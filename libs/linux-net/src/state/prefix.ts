@@ -1,7 +1,7 @@
-/** Prefixes of both families as numbers, just enough to say which contains which. */
+/** Parses IPv4 and IPv6 prefixes, and tests whether one contains another. */
 import { parseIp4, parseIp6 } from '@cluster/subnet'
 
-/** `10.5.34.0/24` taken apart: family, all bits of the address, and how many of them count. */
+/** A parsed CIDR prefix: its address family, its address as a number, and its prefix length. */
 export type Prefix = { readonly family: 4 | 6; readonly bits: bigint; readonly length: number }
 
 /** Parses a prefix, keeping host bits; a bare address is a /32 or /128. `undefined` for invalid text. */

@@ -15,19 +15,19 @@ export type UdpTunnelPeer = {
 
 /** Why a packet or datagram was not passed on. */
 export type UdpTunnelDropReason =
-  /** Fewer than 20 bytes, or not as long as its header says: cut off on its way. */
+  /** The packet is shorter than 20 bytes, or than the length in its header. */
   | 'truncated'
-  /** Not IPv4, or a header that cannot be one. */
+  /** The packet is not IPv4, or its header is invalid. */
   | 'not-ipv4'
-  /** Time to live used up. */
+  /** The packet's TTL has expired. */
   | 'ttl-expired'
   /** An outgoing packet matches no peer. It is answered with ICMP "net unreachable" where that is allowed. */
   | 'no-route'
   /** The sender is not a known peer. */
   | 'unknown-sender'
-  /** From a peer, with an inner source outside its subnets. */
+  /** The sender is a peer, but the inner source address is outside its subnets. */
   | 'foreign-source'
-  /** The kernel's queue was full for longer than we wait. */
+  /** The kernel's queue stayed full for longer than the tunnel waits. */
   | 'queue-full'
   /** The kernel refused it: no route, a filter, a packet larger than the path takes. */
   | 'refused'
@@ -41,7 +41,7 @@ export type UdpTunnelCounters = {
   /** ICMP "net unreachable" messages sent to local senders. */
   readonly unreachableAnswers: number
   readonly drops: Readonly<Record<UdpTunnelDropReason, number>>
-  /** System calls that moved packets: with them one sees how many packets each one carried. */
+  /** The numbers of system calls. Dividing the packet counts by them gives the batch sizes. */
   readonly deviceReads: number
   readonly deviceWrites: number
   readonly socketReads: number

@@ -131,7 +131,8 @@ export class Bundle {
   #continues(at: number): boolean {
     const view = this.#view
     const first = this.#firstAt
-    // Version, header length and type of service; do not fragment; time to live and protocol; addresses; ports.
+    // These fields must equal the first packet's: version, header length, TOS, flags, TTL, protocol, addresses and
+    // ports.
     if (view.getUint16(at) !== view.getUint16(first)) return false
     if (view.getUint16(at + 6) !== view.getUint16(first + 6)) return false
     if (view.getUint16(at + 8) !== view.getUint16(first + 8)) return false
@@ -145,7 +146,7 @@ export class Bundle {
     if (view.getUint16(at + 4) !== ((view.getUint16(first + 4) + this.packets) & 0xffff)) return false
     if (this.#protocol === protocolUdp) return true
     if (view.getUint32(at + 24) !== (view.getUint32(first + 24) + this.#payloadBytes) >>> 0) return false
-    // Acknowledgement; header length, then window; urgent pointer and options.
+    // These TCP fields must be equal too: acknowledgement number, header length, window, urgent pointer and options.
     if (view.getUint32(at + 28) !== view.getUint32(first + 28)) return false
     if (view.getUint8(at + 32) !== view.getUint8(first + 32)) return false
     if (view.getUint16(at + 34) !== view.getUint16(first + 34)) return false

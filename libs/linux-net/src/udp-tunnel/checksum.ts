@@ -24,7 +24,7 @@ export function sumWords(view: DataView, from: number, to: number): number {
 
 /** A sum of 32-bit words as a one's complement sum of 16 bits: 0xffff when the range holds its own checksum. */
 export function foldSum(sum: number): number {
-  // 2^16 counts 1 in one's complement, so the upper half of the double is added to the lower.
+  // In one's complement arithmetic 2^16 equals 1, so the high bits are added to the low bits.
   let folded = Math.floor(sum / 0x100000000) + (sum >>> 0)
   folded = Math.floor(folded / 0x10000) + (folded % 0x10000)
   folded = (folded >>> 16) + (folded & 0xffff)
@@ -32,10 +32,10 @@ export function foldSum(sum: number): number {
   return folded
 }
 
-/** The checksum field for a sum in which the field itself counted 0. */
+/** The value of a checksum field, from a sum that was computed with that field set to 0. */
 export const checksumOf = (sum: number): number => ~foldSum(sum) & 0xffff
 
-/** The same for UDP, where 0 would say "no checksum". */
+/** Like `checksumOf`, but never 0, which in UDP means "no checksum". */
 export const udpChecksumOf = (sum: number): number => checksumOf(sum) || 0xffff
 
 /**

@@ -62,12 +62,12 @@ export type Control = {
   readonly table: () => PeerTable
 }
 
-/** The offload header and a packet of 64 KiB. */
+/** The largest read from the TUN device: the virtio-net header and a packet of 64 KiB. */
 const readBytesMax = offloadBytes + 0x10000
 const readAreaBytes = 8 * readBytesMax
-/** In one burst the device is read this often, unless the area is full before. */
+/** The maximum number of device reads in one burst. A full buffer ends the burst earlier. */
 const readsMax = 64
-/** Send after this many messages, so that the peer can begin while we go on. */
+/** The sender flushes at this many messages, so that the peer can start on them while the burst continues. */
 const pendingMax = 16
 const datagramsMax = 32
 const datagramBytesMax = 0x10000
@@ -129,7 +129,7 @@ export class DataPlane {
     this.usePeers(table)
   }
 
-  /** From the next packet on this table is used. */
+  /** Switches to a new peer table, from the next packet on. */
   usePeers(table: PeerTable): void {
     const bytes = new Uint8Array(Math.max(1, table.publicIps.length) * socketAddressBytes)
     const view = new DataView(bytes.buffer)
@@ -169,11 +169,11 @@ export class DataPlane {
     }
   }
 
-  /** One burst from the device to the peers. @returns whether there may be more */
+  /** Moves one burst of packets from the device to the peers. @returns whether more may be waiting */
   readDevice(): boolean {
     const { base } = this.#arena
     const areaEnd = this.#readAt + readAreaBytes
-    // Two bytes on, so that what follows the ten bytes of the offload header lies at a multiple of four.
+    // Skip two bytes, so that the IP header after the 10-byte virtio-net header is aligned to four bytes.
     let at = this.#readAt + 2
     for (let reads = 0; reads < this.#readsMax && at + readBytesMax <= areaEnd; reads += 1) {
       const bytes = this.#system.read(this.#options.device, base + at, readBytesMax)
@@ -195,7 +195,7 @@ export class DataPlane {
     return true
   }
 
-  /** One burst from the peers to the device. @returns whether there may be more */
+  /** Moves one burst of packets from the peers to the device. @returns whether more may be waiting */
   readSocket(): boolean {
     const { view, base } = this.#arena
     const { socket } = this.#options

@@ -21,7 +21,7 @@ import {
   udpSegment,
 } from './system.ts'
 
-/** As many packets as the kernel cuts out of one message (UDP_MAX_SEGMENTS before Linux 6.9). */
+/** The maximum number of segments in one message (UDP_MAX_SEGMENTS before Linux 6.9). */
 const segmentsMax = 64
 /** The maximum UDP payload, less room for IP options. */
 const messageTotalMax = 65_000
@@ -29,7 +29,7 @@ const messagesMax = 128
 const vectorsMax = 2048
 const slotBytes = 128
 const slotsMax = 1024
-/** A flush waits this often, and this long each time, for a full socket buffer; then it drops the rest. */
+/** If the socket buffer is full, a flush polls `waitsMax` times for `waitMs` each, and then drops the rest. */
 const waitsMax = 4
 const waitMs = 2
 

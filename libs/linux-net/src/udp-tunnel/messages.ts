@@ -2,10 +2,10 @@
 import type { ClusterErrorOptions } from '@cluster/prelude'
 import type { LinuxNetErrorCode } from '../errors.ts'
 
-/** Given to the thread at its start. */
+/** The `workerData` of the tunnel's thread. */
 export type TunnelThreadData = {
   readonly name: string
-  /** Addresses as numbers. */
+  /** IPv4 addresses are unsigned 32-bit numbers here. */
   readonly address: number
   readonly bind: { readonly address: number; readonly port: number }
   readonly isSenderChecked: boolean

@@ -38,7 +38,7 @@ export async function openUdpTunnel(
   const worker = new Worker(workerFile, { workerData, name: 'udp-tunnel', execArgv: [] })
   let isDisposed = false
   const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()))
-  // Resolves once with what ended the thread, and never if it was asked to end.
+  // Resolves with the error that ended the thread. It stays pending after a requested stop.
   const failed = new Promise<Error>((resolve) => {
     worker.on('message', (message: TunnelThreadMessage) => {
       if (message.type === 'failed') resolve(new LinuxNetError(message.code, message.message, message))

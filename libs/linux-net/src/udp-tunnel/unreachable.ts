@@ -10,7 +10,10 @@ import {
   totalBytesOf,
 } from './ip-packet.ts'
 
-/** No answer is longer: 28 bytes, the offender's header (56 at most), 8 bytes. */
+/**
+ * The maximum size of a reply: 28 bytes of IP and ICMP headers, the original IP header (up to 56) and 8 bytes of
+ * payload.
+ */
 export const unreachableBytesMax = 92
 
 const timeToLive = 8
