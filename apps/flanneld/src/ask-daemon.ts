@@ -11,7 +11,7 @@ import { socketPathOf } from './socket-path.ts'
 /** Whether a daemon answers on the control socket. */
 export async function isDaemonRunning(networks: readonly NetworkFile[], signal: AbortSignal): Promise<boolean> {
   try {
-    await askDaemon(networks, '/v1/status', signal)
+    await queryDaemon(networks, '/v1/status', signal)
     return true
   } catch (error) {
     if (isClusterError(error, 'flanneld/not-running')) return false
@@ -24,7 +24,11 @@ export async function isDaemonRunning(networks: readonly NetworkFile[], signal: 
  *
  * @throws FlanneldError `flanneld/not-running`, `flanneld/no-permission`, `flanneld/bad-answer`
  */
-export async function askDaemon(networks: readonly NetworkFile[], path: string, signal: AbortSignal): Promise<unknown> {
+export async function queryDaemon(
+  networks: readonly NetworkFile[],
+  path: string,
+  signal: AbortSignal,
+): Promise<unknown> {
   const socket = resolve(socketPathOf(networks))
   const client = createHttpClient()
   try {

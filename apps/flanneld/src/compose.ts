@@ -19,7 +19,7 @@ import { originalMessages } from './flannel-messages.ts'
 import { openMachineKernel } from './machine-kernel.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { socketPathOf } from './socket-path.ts'
-import { apiMemoryOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
+import { apiVersionFileOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
 
 /** The process's environment and identity. */
 export type ProcessInput = {
@@ -44,7 +44,7 @@ export async function runFlanneld(
   const { networks, store } = config
   await refuseSecondDaemon(networks)
   const metrics = await createProcessMetrics()
-  const kv = await connectStore(store, log, apiMemoryOf(networks))
+  const kv = await connectStore(store, log, apiVersionFileOf(networks))
   onClose('store', async () => kv[Symbol.asyncDispose]())
   const kernels = await Promise.all(
     networks.map(async (network) => {

@@ -1,7 +1,7 @@
 /** Creates the store client from the configuration: TLS files, password and endpoints. */
 import { readFile } from 'node:fs/promises'
 import { followTlsFiles, machineCrlFile } from '@cluster/http'
-import { type ApiMemory, connectEtcd, type EtcdStore } from '@cluster/kv-client'
+import { type ApiVersionFile, connectEtcd, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { StoreConfig } from './config.ts'
@@ -13,7 +13,7 @@ import { FlanneldError } from './errors.ts'
  *
  * @throws FlanneldError `flanneld/password-file`
  */
-export async function connectStore(config: StoreConfig, log: Logger, memory?: ApiMemory): Promise<EtcdStore> {
+export async function connectStore(config: StoreConfig, log: Logger, memory?: ApiVersionFile): Promise<EtcdStore> {
   const files = { ...config.tls, crlFile: config.tls.crlFile ?? machineCrlFile(config.tls.caFile) }
   const [tls, password] = await Promise.all([followTlsFiles(files), passwordOf(config)])
   const { endpoints, username } = config

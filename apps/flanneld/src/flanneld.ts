@@ -53,7 +53,7 @@ const commands: readonly CommandEntry<Context>[] = [
   {
     name: 'completion',
     summary: 'Print a script that completes commands in your shell',
-    load: async () => (await import('./commands/completion.ts')).completionOf(commandLine),
+    load: async () => (await import('./commands/completion.ts')).completionCommand(commandLine),
   },
 ]
 
@@ -79,7 +79,7 @@ export async function runFlanneldCommand(argv: readonly string[]): Promise<numbe
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
   const io = ioOf(process)
   return runCommandLine(commandLine, argv, io, (values, sources) =>
-    contextOf(io, { values, sources }, interruption.signal),
+    createCommandContext(io, { values, sources }, interruption.signal),
   )
 }
 
@@ -88,7 +88,11 @@ export async function runFlanneldCommand(argv: readonly string[]): Promise<numbe
  *
  * @throws FlanneldError `flanneld/usage`
  */
-export function contextOf(io: Io, { values, sources }: ParsedFlags<typeof commandFlags>, signal: AbortSignal): Context {
+export function createCommandContext(
+  io: Io,
+  { values, sources }: ParsedFlags<typeof commandFlags>,
+  signal: AbortSignal,
+): Context {
   const globals = new Map(
     Object.entries(sources).flatMap(([key, source]) =>
       source.kind === 'default' ? [] : [[key, { value: Reflect.get(values, key), source }] as const],

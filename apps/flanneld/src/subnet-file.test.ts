@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { apiMemoryOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
+import { apiVersionFileOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -34,7 +34,7 @@ it('makes the folder, replaces the file and leaves nothing beside it', async () 
 })
 
 it('remembers beside the subnet which API the store had', async () => {
-  const memory = apiMemoryOf([{ subnetFile: join(folder, 'flannel/subnet.env') }])
+  const memory = apiVersionFileOf([{ subnetFile: join(folder, 'flannel/subnet.env') }])
   expect(await memory?.read()).toBeUndefined()
   await memory?.write('v2 http://a:2379')
   expect(readFileSync(join(folder, 'flannel/store-api'), 'utf8')).toBe('v2 http://a:2379')

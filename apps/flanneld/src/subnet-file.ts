@@ -8,7 +8,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { SubnetFile } from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import type { ApiMemory } from '@cluster/kv-client'
+import type { ApiVersionFile } from '@cluster/kv-client'
 import type { NetworkFile } from './config.ts'
 
 /** Implements the `SubnetFile` port for one network. */
@@ -22,7 +22,7 @@ export const subnetFileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
  * Records the etcd API in use next to the first subnet file, so that an etcd that no longer serves that API is not
  * mistaken for an empty store.
  */
-export function apiMemoryOf([first]: readonly NetworkFile[]): ApiMemory | undefined {
+export function apiVersionFileOf([first]: readonly NetworkFile[]): ApiVersionFile | undefined {
   if (first === undefined) return undefined
   const path = join(dirname(first.subnetFile), 'store-api')
   return { path, read: () => readSubnetFile(path), write: (text) => writeSubnetFile(path, text) }

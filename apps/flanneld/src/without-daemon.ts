@@ -4,9 +4,9 @@ import { flagName, type Invocation } from '@cluster/cli'
 import type { ReadOverlayOptions } from '@cluster/flannel'
 import { assert, isClusterError, type Random } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { parseVariables } from '@cluster/subnet'
+import { parseEnvFile } from '@cluster/subnet'
 import * as v from 'valibot'
-import { askDaemon } from './ask-daemon.ts'
+import { queryDaemon } from './ask-daemon.ts'
 import type { Context } from './command.ts'
 import { configOf, type FlanneldConfig, type NetworkFile } from './config.ts'
 import { FlanneldError, usageError } from './errors.ts'
@@ -15,7 +15,7 @@ import { readEnvironment } from './flags.ts'
 import { subnetFileOf } from './subnet-file.ts'
 
 /** The options for reading one network directly. */
-export type NetworkToRead = ReadOverlayOptions & { readonly random: Random }
+export type NetworkReadOptions = ReadOverlayOptions & { readonly random: Random }
 
 /** A request to the control socket, and the fields that its answer must have. */
 type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
@@ -25,15 +25,15 @@ type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
  *
  * @throws FlanneldError; without a daemon also KvError, FlannelError and the kernel adapter's errors
  */
-export async function askOrRead<Answer>(
+export async function queryDaemonOrStore<Answer>(
   context: Context,
   invocation: Invocation<typeof machineFlags>,
   { path, shape }: ControlRoute,
-  read: (networks: readonly NetworkToRead[]) => Promise<Answer>,
+  read: (networks: readonly NetworkReadOptions[]) => Promise<Answer>,
 ): Promise<Answer> {
   const { io, networks, signal } = context
   try {
-    const answer = await askDaemon(networks, path, signal)
+    const answer = await queryDaemon(networks, path, signal)
     // Only the daemon can answer on its socket, so a check of the shape is enough.
     if (v.is(shape, answer)) return answer as Answer
     const hint = 'check that the daemon and this command have the same version'
@@ -47,7 +47,7 @@ export async function askOrRead<Answer>(
   try {
     const kv = await context.machine.connectStore(config.store)
     open.push(kv)
-    const toRead: NetworkToRead[] = []
+    const toRead: NetworkReadOptions[] = []
     for (const network of networks) {
       const kernel = await context.machine.openKernel(config)
       open.push(kernel)
@@ -74,7 +74,7 @@ export async function askOrRead<Answer>(
 /** Whether the last run masqueraded, according to its subnet file. Without that file, the configuration decides. */
 async function hasMasqueraded(network: NetworkFile, { isMasquerading }: FlanneldConfig): Promise<boolean> {
   const text = await subnetFileOf(network).read()
-  const told = text === undefined ? undefined : parseVariables(text).get('FLANNEL_IPMASQ')
+  const told = text === undefined ? undefined : parseEnvFile(text).get('FLANNEL_IPMASQ')
   return told === undefined ? isMasquerading : told === 'true'
 }
 

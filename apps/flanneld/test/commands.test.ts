@@ -7,7 +7,7 @@ import { createModelKernel, emptyState, type ModelKernel } from '@cluster/linux-
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { commandNames } from '../src/command-names.ts'
-import { commandLine, contextOf } from '../src/flanneld.ts'
+import { commandLine, createCommandContext } from '../src/flanneld.ts'
 import type { MachinePorts } from '../src/machine-ports.ts'
 
 let folder = ''
@@ -26,7 +26,7 @@ async function run(...words: readonly string[]): Promise<{ code: number; stdout:
   const io = memoryIo()
   const { signal } = new AbortController()
   const code = await runCommandLine(commandLine, words, io, (values, sources) =>
-    contextOf(io, { values, sources }, signal),
+    createCommandContext(io, { values, sources }, signal),
   )
   return { code, ...io.written }
 }
@@ -172,7 +172,7 @@ describe('where no daemon runs', () => {
     }
     const { signal } = new AbortController()
     const code = await runCommandLine(commandLine, ['--subnet-file', subnetFile, ...words], io, (values, sources) => ({
-      ...contextOf(io, { values, sources }, signal),
+      ...createCommandContext(io, { values, sources }, signal),
       machine,
     }))
     return { code, ...io.written }

@@ -12,7 +12,7 @@ export type ConfigResult =
   | { readonly kind: 'problem'; readonly problem: string }
 
 /** Parses the value of the `config` key. A configuration that enables IPv6 is reported as a problem. */
-export function readConfig(text: string | undefined): ConfigResult {
+export function parseStoredConfig(text: string | undefined): ConfigResult {
   if (text === undefined) return { kind: 'problem', problem: 'the key does not exist' }
   const parsed = parseNetworkConfig(text)
   if (!parsed.ok) return { kind: 'problem', problem: `${parsed.error.message} (${parsed.error.hint})` }
@@ -29,7 +29,7 @@ export async function awaitConfig(context: NetworkContext, signal: AbortSignal):
   let told: string | undefined
   while (!signal.aborted) {
     if (view.isKnown()) {
-      const finding = readConfig(view.configText())
+      const finding = parseStoredConfig(view.configText())
       if (finding.kind === 'config') {
         for (const warning of finding.warnings) events.configWarning(warning)
         return finding.config
@@ -49,7 +49,7 @@ const backoff = { initialMs: 200, maxMs: 5000 }
  * @returns `undefined` on abort
  * @throws FlannelError `flannel/no-external-interface` after the deadline
  */
-export async function awaitExternal(
+export async function awaitExternalInterface(
   context: NetworkContext,
   signal: AbortSignal,
 ): Promise<ExternalInterface | undefined> {
@@ -58,7 +58,7 @@ export async function awaitExternal(
   const startedMs = clock.monotonicMs()
   for (let failures = 0; !signal.aborted; failures++) {
     try {
-      return checkExternal(await findExternal(signal))
+      return validateInterface(await findExternal(signal))
     } catch (cause) {
       if (signal.aborted) return undefined
       const leftMs = deadlineMs - (clock.monotonicMs() - startedMs)
@@ -75,7 +75,7 @@ export async function awaitExternal(
 }
 
 /** @throws FlannelError `flannel/no-external-interface` if an address is not valid IPv4 */
-export function checkExternal(external: ExternalInterface): ExternalInterface {
+export function validateInterface(external: ExternalInterface): ExternalInterface {
   for (const [name, text] of Object.entries({ interface: external.interfaceAddress, public: external.publicIp })) {
     if (parseIp4(text) !== undefined) continue
     const message = `the ${name} address ${JSON.stringify(text)} is not an IPv4 address`

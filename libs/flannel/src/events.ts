@@ -21,7 +21,7 @@ export type FlannelMessages = {
   ) => string
 }
 
-export type FlannelEvents = ReturnType<typeof createEvents>
+export type FlannelEvents = ReturnType<typeof createFlannelEvents>
 
 type SubnetFields = LogFields & { readonly subnet: string }
 
@@ -37,7 +37,7 @@ const errorFields = (error: unknown) => ({
 const changesLoggedMax = 20
 
 /** @param network the name in multi-network mode, otherwise `''`; it labels every metric */
-export function createEvents(log: Logger, meter: Meter, network: string, clock: Clock, wording: Wording = {}) {
+export function createFlannelEvents(log: Logger, meter: Meter, network: string, clock: Clock, wording: Wording = {}) {
   const { storeApi, messages = {} } = wording
   const limiter = createLogLimiter(clock)
   const limited = (level: keyof Logger, message: string, fields: LogFields, kind = message): void => {

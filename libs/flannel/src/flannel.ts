@@ -4,21 +4,21 @@
  */
 
 import { defaultNetworkPrefix } from '@cluster/subnet'
-import { readConfig } from './await-start.ts'
+import { parseStoredConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
-import { createEvents } from './events.ts'
-import { checkPackets } from './inspect/check.ts'
+import { createFlannelEvents } from './events.ts'
+import { checkPeerAndDrops } from './inspect/check.ts'
 import { type Overlay, planOf } from './inspect/overlay.ts'
-import { statusOf } from './inspect/service-status.ts'
+import { serviceStatusOf } from './inspect/service-status.ts'
 import type { FlannelPhase } from './inspect/status.ts'
-import { type Joined, joinNetwork } from './join-network.ts'
+import { type JoinResult, joinNetwork } from './join-network.ts'
+import { createLeaseService, type LeaseService, runLeaseService } from './lease-service.ts'
 import { acquireLease } from './leases/acquire-lease.ts'
 import { createKeyspace } from './leases/keyspace.ts'
 import { createNetworkView } from './leases/network-view.ts'
 import { Listeners } from './listeners.ts'
-import { attributesOf } from './membership.ts'
-import { type Flannel, type FlannelEnd, type FlannelOptions, withPorts } from './options.ts'
-import { createService, runService, type Service } from './serve-lease.ts'
+import { leaseAttributesOf } from './membership.ts'
+import { type Flannel, type FlannelEnd, type FlannelOptions, withDefaultPorts } from './options.ts'
 import { withDefaults } from './settings.ts'
 
 /**
@@ -26,16 +26,16 @@ import { withDefaults } from './settings.ts'
  * @throws FlannelError `flannel/bad-option`; KvError `kv/invalid-key` for an invalid prefix or name
  */
 export function createFlannel(given: FlannelOptions): Flannel {
-  const options = withPorts(given)
+  const options = withDefaultPorts(given)
   const { kernel, clock, log, meter, name } = options
   const settings = withDefaults(options.config)
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, name)
-  const events = createEvents(log, meter, name ?? '', clock, options)
+  const events = createFlannelEvents(log, meter, name ?? '', clock, options)
   const view = createNetworkView({ ...options, keyspace, events })
   const readyOrStopped = new Listeners()
   let phase: FlannelPhase = 'starting'
-  let service: Service | undefined
-  let joined: Joined | undefined
+  let service: LeaseService | undefined
+  let joined: JoinResult | undefined
   let isConfigStale = false
   let wasReady = false
 
@@ -51,15 +51,15 @@ export function createFlannel(given: FlannelOptions): Flannel {
     let { external, previous } = joined
     while (!signal.aborted) {
       phase = 'acquiring'
-      const attributes = attributesOf(membership, external)
+      const attributes = leaseAttributesOf(membership, external)
       const applicant = { config: membership.config, publicIp: attributes.publicIp, previous }
       const deadlineMs = settings.acquireDeadlineMs
       const lease = await acquireLease({ ...membership, applicant, attributes, deadlineMs }, signal)
       if (lease === undefined) return 'stopped'
       phase = 'programming'
-      await using current = await createService(membership, lease, external)
+      await using current = await createLeaseService(membership, lease, external)
       service = current
-      if ((await runService(current, becomeReady, signal)) === 'stopped') return 'stopped'
+      if ((await runLeaseService(current, becomeReady, signal)) === 'stopped') return 'stopped'
       if (settings.onLeaseTaken === 'stop') return 'lease-lost'
       external = current.link.external()
       previous = undefined
@@ -78,7 +78,8 @@ export function createFlannel(given: FlannelOptions): Flannel {
     if (joined === undefined) return
     const text = view.configText()
     const isStale =
-      text !== undefined && JSON.stringify(readConfig(text)) !== JSON.stringify(readConfig(joined.configText))
+      text !== undefined &&
+      JSON.stringify(parseStoredConfig(text)) !== JSON.stringify(parseStoredConfig(joined.configText))
     if (isStale && !isConfigStale) events.configChanged(keyspace.config)
     isConfigStale = isStale
   }
@@ -129,8 +130,8 @@ export function createFlannel(given: FlannelOptions): Flannel {
       if (!wasReady && phase !== 'stopped') await readyOrStopped.next(signal)
       return wasReady
     },
-    status: () => statusOf({ phase, name, view, service, joined, isConfigStale, nowMs: clock.monotonicMs() }),
+    status: () => serviceStatusOf({ phase, name, view, service, joined, isConfigStale, nowMs: clock.monotonicMs() }),
     plan: async (signal) => planOf(await look(signal)),
-    check: async (peer, signal) => checkPackets(await look(signal), peer, kernel, signal),
+    check: async (peer, signal) => checkPeerAndDrops(await look(signal), peer, kernel, signal),
   }
 }

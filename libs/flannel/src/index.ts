@@ -15,7 +15,7 @@ export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 // For command lines that inspect the overlay without a running service, and for multi-network mode.
 
-export { checkPackets, checkPeer } from './inspect/check.ts'
+export { checkPeer, checkPeerAndDrops } from './inspect/check.ts'
 export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'
 export { type Overlay, type Plan, planOf } from './inspect/overlay.ts'
 export { planStart } from './inspect/plan-start.ts'

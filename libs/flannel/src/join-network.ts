@@ -5,7 +5,7 @@
 
 import { adoptedRoutes, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type Subnet } from '@cluster/subnet'
-import { awaitConfig, awaitExternal } from './await-start.ts'
+import { awaitConfig, awaitExternalInterface } from './await-start.ts'
 import { createBackend } from './backends/create-backend.ts'
 import { throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
@@ -13,11 +13,11 @@ import type { FlannelPhase } from './inspect/status.ts'
 import { prepareDevice } from './kernel/prepare-device.ts'
 import { unblockStoreRoutes } from './kernel/unblock-store-routes.ts'
 import { deviceAliasOf } from './leases/keyspace.ts'
-import { formerDevicesIn, type Membership, type NetworkContext, ownershipOf } from './membership.ts'
-import { networkProblem } from './peers/evaluate-lease.ts'
-import { followsOriginal, formerNetworksOf, type PreviousRun, readPreviousRun } from './previous-run.ts'
+import { type Membership, type NetworkContext, ownershipOf, staleDevicesIn } from './membership.ts'
+import { findNetworkOverlap } from './peers/evaluate-lease.ts'
+import { formerNetworksOf, type PreviousRun, readPreviousRun, shouldAdoptRoutes } from './previous-run.ts'
 
-export type Joined = {
+export type JoinResult = {
   readonly membership: Membership
   readonly external: ExternalInterface
   /** The subnet of the last run. */
@@ -33,14 +33,14 @@ const freshMs = 1000
  * Waits for configuration and link, and prepares the machine.
  *
  * @returns `undefined` on the signal
- * @throws FlannelError `flannel/unusable-backend`, `flannel/network-overlaps`, and what `awaitExternal` and `prepareDevice`
+ * @throws FlannelError `flannel/unusable-backend`, `flannel/network-overlaps`, and what `awaitExternalInterface` and `prepareDevice`
  *   throw
  */
 export async function joinNetwork(
   context: NetworkContext,
   onPhase: (phase: FlannelPhase) => void,
   signal: AbortSignal,
-): Promise<Joined | undefined> {
+): Promise<JoinResult | undefined> {
   const { kernel, keyspace, view, events, clock, storeAddresses = () => [] } = context
   onPhase('waiting-for-store')
   const forgetFirst = view.changes.add(() => {
@@ -51,7 +51,7 @@ export async function joinNetwork(
   const looking = observeKernel(context, signal)
   looking.catch(() => undefined)
   kernel.filter.mode(signal).catch(() => undefined)
-  const lookingForExternal = awaitExternal(context, signal)
+  const lookingForExternal = awaitExternalInterface(context, signal)
   const readingPrevious = readPreviousRun(context.subnetFile, signal).catch((error: unknown): PreviousRun => {
     if (!signal.aborted) events.subnetFileUnreadable(error)
     return {}
@@ -85,12 +85,12 @@ export async function joinNetwork(
   const looked = await looking
   const isFresh = clock.monotonicMs() - looked.atMs <= freshMs
   const { state } = isFresh ? looked : await observeKernel(context, signal)
-  const formerDevices = formerDevicesIn(state, keyspace, backend)
+  const formerDevices = staleDevicesIn(state, keyspace, backend)
   const devices = new Set([...ownership.devices.map((device) => device.name), ...formerDevices])
-  const problem = networkProblem(state, { network: config.network, external, devices }, storeAddresses())
+  const problem = findNetworkOverlap(state, { network: config.network, external, devices }, storeAddresses())
   throwIfProblem('flannel/network-overlaps', problem)
   const mac = await prepareDevice(newcomer, external, state, signal)
-  const takesOver = await followsOriginal({ ...context, previous, network }, state, signal)
+  const takesOver = await shouldAdoptRoutes({ ...context, previous, network }, state, signal)
   const membership: Membership = { ...newcomer, formerDevices, mac, takesOver }
   for (const { destination, gateway, device } of adoptedRoutes(state, ownershipOf(membership, external)))
     events.routeAdopted(`${destination} via ${gateway} dev ${device}`)

@@ -55,12 +55,12 @@ export function ownershipOf(
 }
 
 /** This network's vxlan devices that are left over from another backend or VNI. */
-export const formerDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, backend: Backend): readonly string[] =>
+export const staleDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, backend: Backend): readonly string[] =>
   links
     .filter(({ name, kind, alias }) => kind === 'vxlan' && alias === deviceAliasOf(keyspace) && name !== backend.device)
     .map(({ name }) => name)
 
 /** The attributes that this machine publishes in its lease. */
-export function attributesOf({ backend, mac }: Membership, { publicIp }: ExternalInterface): LeaseAttributes {
+export function leaseAttributesOf({ backend, mac }: Membership, { publicIp }: ExternalInterface): LeaseAttributes {
   return { publicIp: parseIp4(publicIp) ?? toIp4(0), backendType: backend.leaseType, backendData: backend.data?.(mac) }
 }

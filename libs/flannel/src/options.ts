@@ -66,9 +66,9 @@ export type FlannelOptions = {
 }
 
 /** The options with all defaults filled in. */
-export type FlannelPorts = ReturnType<typeof withPorts>
+export type FlannelPorts = ReturnType<typeof withDefaultPorts>
 
-export const withPorts = ({
+export const withDefaultPorts = ({
   subnetFile = createMemorySubnetFile(),
   clock = systemClock,
   random = systemRandom,

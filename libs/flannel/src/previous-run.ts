@@ -1,7 +1,7 @@
 /** Reads the previous run's subnet and network from the subnet file. */
 
 import { type NetworkState, routeProtocol } from '@cluster/linux-net/state'
-import { formatNet4, type Net4, parseNet4, parseVariables, previousSubnet, type Subnet } from '@cluster/subnet'
+import { formatNet4, type Net4, parseEnvFile, parseNet4, previousSubnet, type Subnet } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
 import { deviceAliasOf } from './leases/keyspace.ts'
 import type { NetworkContext } from './membership.ts'
@@ -24,7 +24,7 @@ export async function readPreviousRun(file: SubnetFile, signal: AbortSignal): Pr
 
 /** The `FLANNEL_NETWORK` of a subnet file, if it is valid. */
 export const networkInSubnetFile = (text: string): Net4 | undefined =>
-  parseNet4(parseVariables(text).get('FLANNEL_NETWORK') ?? '')
+  parseNet4(parseEnvFile(text).get('FLANNEL_NETWORK') ?? '')
 
 /** The network of the last run, if it is not the current one. */
 export const formerNetworksOf = ({ network: former }: PreviousRun, network: string): readonly string[] =>
@@ -36,7 +36,7 @@ type Start = Pick<NetworkContext, 'kernel' | 'keyspace'> & { readonly previous: 
  * Whether the original flanneld ran here last, so that its routes must be adopted. True only if a subnet file exists
  * and none of our routes, devices or filter rules do, because its routes look like an administrator's.
  */
-export async function followsOriginal(start: Start, state: NetworkState, signal: AbortSignal): Promise<boolean> {
+export async function shouldAdoptRoutes(start: Start, state: NetworkState, signal: AbortSignal): Promise<boolean> {
   const { kernel, keyspace, previous, network } = start
   if (previous.subnet === undefined) return false
   if (state.routes.some(({ protocol }) => protocol === routeProtocol)) return false

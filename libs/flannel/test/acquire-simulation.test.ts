@@ -12,7 +12,7 @@ import {
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
-import { createEvents } from '../src/events.ts'
+import { createFlannelEvents } from '../src/events.ts'
 import { acquireLease } from '../src/leases/acquire-lease.ts'
 import { createKeyspace } from '../src/leases/keyspace.ts'
 
@@ -49,7 +49,7 @@ async function simulate(seed: number): Promise<{ readonly overlaps: readonly str
   const clock = createManualClock()
   await using kv = createModelKv({ clock })
   const keyspace = createKeyspace('/coreos.com/network')
-  const events = createEvents(silentLogger, silentMeter, '', clock)
+  const events = createFlannelEvents(silentLogger, silentMeter, '', clock)
   const overlaps: string[] = []
   const isMixed = random.next() < 0.6
   const machines = Array.from(

@@ -1,7 +1,7 @@
 /** Many machines, a store that is cut off, slow or loses keys, machines that restart: one seed reproduces everything. */
 import { createModelKernel } from '@cluster/linux-net/state'
 import { seededRandom } from '@cluster/prelude'
-import { overlap4, parseNet4 } from '@cluster/subnet'
+import { nets4Overlap, parseNet4 } from '@cluster/subnet'
 import { expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import { bareMachine, createTestNetwork, overlayRoutes, prefix, type TestMachine } from './test-overlay.ts'
@@ -30,7 +30,7 @@ async function simulate(seed: number): Promise<void> {
   const checkStore = async (): Promise<void> => {
     const keys = Object.keys(await network.leases())
     const nets = keys.flatMap((key) => parseNet4(key.replace('-', '/')) ?? [])
-    const clash = nets.find((one, at) => nets.slice(at + 1).some((other) => overlap4(one, other)))
+    const clash = nets.find((one, at) => nets.slice(at + 1).some((other) => nets4Overlap(one, other)))
     expect(clash, `seed ${seed}: leases overlap: ${keys.join(' ')}`).toBeUndefined()
   }
 

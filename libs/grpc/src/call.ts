@@ -1,6 +1,6 @@
 /** Receives the response messages and the final status of one call on an HTTP/2 stream. */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
-import { connectionFailed } from './connection.ts'
+import { toConnectionError } from './connection.ts'
 import { codeOfHttpStatus, codeOfStatus, GrpcError } from './errors.ts'
 import { createFrameReader } from './frame.ts'
 import { readStatusMessage } from './headers.ts'
@@ -17,7 +17,7 @@ export type ReceiveOptions = {
 }
 
 /** Reads a stream until the call ends. Returns a function that cancels the call with an error. */
-export function receive(stream: ClientHttp2Stream, options: ReceiveOptions): (reason: GrpcError) => void {
+export function receiveResponse(stream: ClientHttp2Stream, options: ReceiveOptions): (reason: GrpcError) => void {
   const { place, sizeBytesMax, onProgress, onMessage, onEnd } = options
   const frames = createFrameReader(sizeBytesMax)
   let status: IncomingHttpHeaders | undefined
@@ -78,6 +78,6 @@ const cutOff = (stream: ClientHttp2Stream, place: string): GrpcError =>
 
 function streamFailed(error: unknown, stream: ClientHttp2Stream, place: string): GrpcError {
   if (wasRefused(stream)) return cutOff(stream, place)
-  const { hint, cause, mayHaveArrived } = connectionFailed(error, new URL(place).origin)
+  const { hint, cause, mayHaveArrived } = toConnectionError(error, new URL(place).origin)
   return new GrpcError('grpc/unavailable', `${place} was called and did not answer`, { hint, cause, mayHaveArrived })
 }

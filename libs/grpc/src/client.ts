@@ -1,7 +1,7 @@
 /** A gRPC client for one server, with unary and streaming calls. */
 
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
-import { type ReceiveOptions, receive } from './call.ts'
+import { type ReceiveOptions, receiveResponse } from './call.ts'
 import { Connection, type GrpcClientOptions, setTimeoutAfterIo } from './connection.ts'
 import { GrpcError } from './errors.ts'
 import { encodeFrame } from './frame.ts'
@@ -90,7 +90,7 @@ export function createGrpcClient(options: GrpcClientOptions): GrpcClient {
       const messages: Buffer[] = []
       let ended: { readonly error: GrpcError | undefined } | undefined
       let wake = (): void => undefined
-      const cancel = receive(stream, {
+      const cancel = receiveResponse(stream, {
         place,
         sizeBytesMax,
         onMessage: (message) => {
@@ -183,7 +183,7 @@ function callOnce(connection: Connection, call: UnaryCall, options: CallOptions)
         stream.end()
         settle(undefined)
       }
-      cancel = receive(stream, { place, sizeBytesMax, onProgress, onMessage, onEnd: settle })
+      cancel = receiveResponse(stream, { place, sizeBytesMax, onProgress, onMessage, onEnd: settle })
       if (isSettled) cancel(cancelled(place))
       else if (endsAfterAnswer === true) stream.write(frame)
       else stream.end(frame)

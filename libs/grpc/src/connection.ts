@@ -101,7 +101,7 @@ export class Connection {
     try {
       return (await this.#tls)()
     } catch (error) {
-      throw connectionFailed(error, url)
+      throw toConnectionError(error, url)
     }
   }
 
@@ -146,7 +146,7 @@ export class Connection {
         clearTimeout(timer)
         clearInterval(keepAlive)
         forget()
-        reject(connectionFailed(error, url))
+        reject(toConnectionError(error, url))
       }
       session.on('error', onEnd)
       session.on('close', onEnd)
@@ -186,7 +186,7 @@ export const setTimeoutAfterIo = (delayMs: number, onTime: () => void): NodeJS.T
   setTimeout(() => setImmediate(onTime), delayMs)
 
 /** Converts a connection error to the error of a call. */
-export function connectionFailed(error: unknown, url: string): GrpcError {
+export function toConnectionError(error: unknown, url: string): GrpcError {
   if (error instanceof GrpcError) return error
   const cause = errnoOf(error) === 'ERR_HTTP2_ERROR' ? notHttp2(error, url) : toHttpError(error, url)
   return new GrpcError('grpc/unavailable', `the connection to ${url} failed`, {

@@ -8,10 +8,10 @@ import { type Certificate, commonNameOf, roleOf } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { rememberPeer } from './peer.ts'
 import type { RefusalLog } from './refusal-log.ts'
-import { chainFrom } from './server-certificates.ts'
+import { peerChainOf } from './server-certificates.ts'
 import type { ServerTls } from './tls.ts'
-import { describeCertificate, type PeerRefusal, type PeerVerdict, refused, TlsContext } from './tls-context.ts'
-import { clientOf } from './tls-handshakes.ts'
+import { describeCertificate, type PeerRefusal, type PeerVerdict, refusedVerdict, TlsContext } from './tls-context.ts'
+import { remoteAddressOf } from './tls-handshakes.ts'
 
 export type ClientAuth = {
   /** The options to create Node's TLS server with. */
@@ -61,11 +61,11 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
-      return refused('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
+      return refusedVerdict('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
     }
     if (allowedClients === 'machines' && !isPeer && !isAgent) {
       const hint = 'show a certificate that was issued with the profile agent or peer'
-      return refused('wrong-purpose', 'it is not one of a machine', hint, certificate)
+      return refusedVerdict('wrong-purpose', 'it is not one of a machine', hint, certificate)
     }
     return verdict
   }
@@ -73,11 +73,11 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
     const whose = certificate === undefined ? {} : describeCertificate(certificate)
     const finding = kind === 'missing' ? {} : { finding: message }
     const reason = reasons[kind] ?? 'client certificate that is not acceptable'
-    refusals.add(reason, clientOf(socket), { ...whose, ...finding, hint })
+    refusals.add(reason, remoteAddressOf(socket), { ...whose, ...finding, hint })
     socket.destroy()
   }
   const admit = (socket: TLSSocket): void => {
-    const chain = chainFrom(socket)
+    const chain = peerChainOf(socket)
     if (chain.length === 0 && clientAuth === 'optional') return
     const verdict = authorize(socket, chain)
     if (verdict.kind === 'refused') {

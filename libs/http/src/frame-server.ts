@@ -12,12 +12,12 @@ import { processCapacity } from './capacity.ts'
 import { openConnectionTls } from './connection-tls.ts'
 import { toHttpError } from './errors.ts'
 import { createFrameSender, FrameReader, type FrameSender } from './frame-stream.ts'
-import { boundAddress, listenOn, urlOf } from './listen-on.ts'
+import { boundAddress, listenerUrlOf, listenOn } from './listen-on.ts'
 import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 import { skipIssuerDetails } from './server-certificates.ts'
 import type { ClientTls, ServerTls } from './tls.ts'
-import { watchHandshakes } from './tls-handshakes.ts'
+import { limitHandshakes } from './tls-handshakes.ts'
 
 /** Headers by name. The names of request headers are in lower case. */
 export type FrameHeaders = Readonly<Record<string, string | string[] | undefined>>
@@ -59,7 +59,7 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
     clients === undefined
       ? createServer(alive)
       : clients.guard(createTlsServer({ ...clients.options, ...alive, handshakeTimeout: handshakeTimeoutMs }))
-  const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, processCapacity(), refusals)
+  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, processCapacity(), refusals)
   const sockets = new Set<Duplex>()
   server.on('request', ({ method, url = '/' }, response) => {
     const found = method === 'GET' ? answer(url) : undefined
@@ -97,7 +97,7 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
     refusals.stop()
     await closed
   }
-  return { address, url: urlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: close }
+  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: close }
 }
 
 export type FrameClientOptions = {

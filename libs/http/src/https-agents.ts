@@ -5,7 +5,7 @@
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { chainOf, skipIssuerDetails } from './server-certificates.ts'
+import { derChainOf, skipIssuerDetails } from './server-certificates.ts'
 import type { ClientTls } from './tls.ts'
 import { connectionOptions, TlsContext } from './tls-context.ts'
 
@@ -34,7 +34,7 @@ export function openHttpsAgents(options: ClientTls, log: Logger | undefined): Ht
   let retired: readonly Agent[] = []
   const isRevoked = (socket: TLSSocket): boolean => {
     if (!socket.authorized || socket.destroyed) return false
-    const verdict = tls.verifyPeer(chainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
+    const verdict = tls.verifyPeer(derChainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
     return verdict.kind === 'refused' && verdict.refusal.kind === 'revoked'
   }
   return {

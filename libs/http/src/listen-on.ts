@@ -102,7 +102,7 @@ export function boundAddress(server: Server, listen: ListenAddress): ListenAddre
 }
 
 /** The base URL for clients on this machine, or `unix://PATH` for a unix socket. */
-export function urlOf(address: ListenAddress, isTls: boolean): string {
+export function listenerUrlOf(address: ListenAddress, isTls: boolean): string {
   if (address.kind !== 'tcp') return renderListenAddress(address)
   const host = address.host === '0.0.0.0' ? '127.0.0.1' : address.host === '::' ? '::1' : address.host
   return `${isTls ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${address.port}`

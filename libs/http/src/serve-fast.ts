@@ -9,11 +9,11 @@ import { evictOneIdle, processCapacity } from './capacity.ts'
 import { Deadlines } from './deadlines.ts'
 import { type ExchangeHandler, type ExchangeServeOptions, fullLimits } from './exchange.ts'
 import { Connection, type ConnectionContext } from './fast-connection.ts'
-import { startListening, urlOf } from './listen-on.ts'
+import { listenerUrlOf, startListening } from './listen-on.ts'
 import { tooManyConnections } from './parse-head.ts'
 import { createRefusalLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
-import { watchHandshakes } from './tls-handshakes.ts'
+import { limitHandshakes } from './tls-handshakes.ts'
 
 /**
  * Up to this many connections above the limit get a 503, but no more than an eighth of the limit. Further ones are
@@ -71,7 +71,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
   const tlsOptions = { ...socketOptions, ...clients?.options, handshakeTimeout: limits.headTimeoutMs }
   const server: Server =
     clients?.guard(createTlsServer(tlsOptions, onConnection)) ?? createServer(socketOptions, onConnection)
-  const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
+  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, capacity, refusals)
   const address = await startListening(server, listen, log)
   context.isUnix = address.kind === 'unix'
   context.guard = createBrowserGuard(listen, address, tls !== undefined, access)
@@ -93,5 +93,5 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     await closed
     clearTimeout(timer)
   }
-  return { address, url: urlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }

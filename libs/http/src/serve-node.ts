@@ -22,12 +22,12 @@ import {
   textResponse,
 } from './handler.ts'
 import { serveLimits } from './limits.ts'
-import { startListening, urlOf } from './listen-on.ts'
+import { listenerUrlOf, startListening } from './listen-on.ts'
 import type { MemoryHolder } from './memory-budget.ts'
 import { tooMuchIncoming } from './parse-head.ts'
 import { peerOf } from './peer.ts'
 import { createRefusalLog, type RefusalLog } from './refusal-log.ts'
-import { watchHandshakes } from './tls-handshakes.ts'
+import { limitHandshakes } from './tls-handshakes.ts'
 import { mayHaveBody, refusalBody, refusalText } from './write-response.ts'
 
 /** The limits of a listener. The defaults are in `serveLimits`. */
@@ -124,7 +124,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     capacity.enter(evictable)
     socket.once('close', () => capacity.leave(evictable))
   })
-  const endHandshakes = tls === undefined ? () => undefined : watchHandshakes(server, capacity, refusals)
+  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, capacity, refusals)
   server.on('clientError', (error, socket) => refuse(error, socket))
   const address = await startListening(server, listen, log)
   context = contextAt(address)
@@ -143,7 +143,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     clearTimeout(timer)
     forced.abort()
   }
-  return { address, url: urlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
 type AnswerContext = {

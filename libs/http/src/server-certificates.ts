@@ -34,7 +34,7 @@ export async function fetchServerCertificates(
     // With TLS 1.3, a server rejects a missing client certificate only after the handshake, when its chain is already
     // known.
     socket.on('error', () => undefined)
-    return chainFrom(socket)
+    return peerChainOf(socket)
   } catch (error) {
     if (!timeout.aborted) throw toHttpError(error, place)
     throw new HttpError('http/connect-timeout', `${place} did not finish the handshake within ${timeoutMs} ms`, {
@@ -52,7 +52,7 @@ const chainLengthMax = 16
  * The chain that the peer sent, as DER, with its own certificate first. On a client socket, Node 20 returns it only
  * once.
  */
-export function chainFrom(socket: TLSSocket): readonly Uint8Array[] {
+export function peerChainOf(socket: TLSSocket): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one = socket.getPeerX509Certificate()
   while (one !== undefined && chain.length < chainLengthMax) {
@@ -73,7 +73,7 @@ export function skipIssuerDetails(socket: Duplex): void {
   let shown: object | undefined
   const read = (target: TLSSocket): object => ({
     ...TLSSocket.prototype.getPeerCertificate.call(target, false),
-    issuerCertificate: chainFrom(target)
+    issuerCertificate: peerChainOf(target)
       .slice(1)
       .reduceRight<object | undefined>((issuerCertificate, raw) => ({ raw, issuerCertificate }), undefined),
   })
@@ -87,7 +87,7 @@ export function skipIssuerDetails(socket: Duplex): void {
 }
 
 /** The DER of a peer certificate and of its issuers. */
-export function chainOf(first: PeerCertificate | DetailedPeerCertificate): readonly Uint8Array[] {
+export function derChainOf(first: PeerCertificate | DetailedPeerCertificate): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one: PeerCertificate | DetailedPeerCertificate | undefined = first
   // A root is its own issuer.

@@ -21,7 +21,7 @@ import {
   renderTrustStore,
 } from '@cluster/pki'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
-import { chainOf } from './server-certificates.ts'
+import { derChainOf } from './server-certificates.ts'
 import { type ClientTls, loadTlsFiles, orTlsFileError, type TlsCredentials, type TlsFiles } from './tls.ts'
 
 /** The reason why a peer's certificate is refused. */
@@ -95,11 +95,11 @@ export class TlsContext {
     try {
       shown = chain.map((one) => readCertificate(one))
     } catch (error) {
-      return refused('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
+      return refusedVerdict('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
     }
     const [certificate, ...intermediates] = shown
     if (certificate === undefined)
-      return refused('missing', 'there is none', 'set certificate and key there (--cert-file, --key-file)')
+      return refusedVerdict('missing', 'there is none', 'set certificate and key there (--cert-file, --key-file)')
     const findings = check(certificate, {
       authorities: this.#authorities,
       intermediates,
@@ -118,7 +118,8 @@ export class TlsContext {
       .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined || hasPolicyRule)
       .toSorted(byImportance)
     if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }
-    if (opensslError !== undefined) return refused('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
+    if (opensslError !== undefined)
+      return refusedVerdict('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
     return { kind: 'accepted', certificate }
   }
 
@@ -164,7 +165,7 @@ export class TlsContext {
 
 const issueAgain = 'issue the certificate again, for example with cactl'
 
-export const refused = (
+export const refusedVerdict = (
   kind: PeerRefusal['kind'],
   message: string,
   hint: string,
@@ -227,7 +228,7 @@ export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false 
   return {
     ...context,
     checkServerIdentity: (name, shown) => {
-      const verdict = tls.verifyPeer(chainOf(shown), { purpose: 'server', name })
+      const verdict = tls.verifyPeer(derChainOf(shown), { purpose: 'server', name })
       if (verdict.kind === 'accepted') return undefined
       const { message, hint } = verdict.refusal
       // Shaped like Node's own verification errors, so that `toHttpError` maps both to `http/tls`.

@@ -12,14 +12,14 @@ import type { RefusalLog } from './refusal-log.ts'
  * Limits the concurrent handshakes of a TLS server, and logs why handshakes fail. Returns a function that aborts the
  * pending ones.
  */
-export function watchHandshakes(server: Server, capacity: Capacity, refusals: RefusalLog): () => void {
+export function limitHandshakes(server: Server, capacity: Capacity, refusals: RefusalLog): () => void {
   /**
    * Keyed by the client's address and port, because `connection` and `secureConnection` get different socket objects.
    */
   const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
 
   server.on('connection', (socket: Socket) => {
-    const client = clientOf(socket)
+    const client = remoteAddressOf(socket)
     const evictable: EvictableConnection = {
       evictIfIdle: () => {
         socket.destroy()
@@ -38,10 +38,10 @@ export function watchHandshakes(server: Server, capacity: Capacity, refusals: Re
     oldest?.socket.destroy()
     refusals.add('too many handshakes at once', client)
   })
-  server.on('secureConnection', (socket: TLSSocket) => pending.get(clientOf(socket))?.leave())
+  server.on('secureConnection', (socket: TLSSocket) => pending.get(remoteAddressOf(socket))?.leave())
   server.on('tlsClientError', (error: Error, socket: TLSSocket) => {
     const { reason, hint } = reasonOf(errnoOf(error) ?? error.message)
-    if (reason !== undefined) refusals.add(reason, clientOf(socket), { hint })
+    if (reason !== undefined) refusals.add(reason, remoteAddressOf(socket), { hint })
     socket.destroy()
   })
   return () => {
@@ -49,7 +49,7 @@ export function watchHandshakes(server: Server, capacity: Capacity, refusals: Re
   }
 }
 
-export const clientOf = ({ remoteAddress, remotePort }: Socket): string =>
+export const remoteAddressOf = ({ remoteAddress, remotePort }: Socket): string =>
   `${remoteAddress ?? 'unix'}:${remotePort ?? ''}`
 
 type Reason = { readonly reason: string | undefined; readonly hint: string }

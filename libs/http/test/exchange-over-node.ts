@@ -15,7 +15,7 @@ import {
   type ResponseStream,
 } from '../src/exchange.ts'
 import type { HttpPeer } from '../src/handler.ts'
-import { boundAddress, listenOn, urlOf } from '../src/listen-on.ts'
+import { boundAddress, listenerUrlOf, listenOn } from '../src/listen-on.ts'
 import {
   badRequest,
   type ErrorResponse,
@@ -149,7 +149,7 @@ export async function serveExchangesOverNode(
     await closed
     clearTimeout(timer)
   }
-  return { address, url: urlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
 const ignore = (): void => undefined

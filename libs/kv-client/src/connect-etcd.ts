@@ -5,7 +5,7 @@ import { describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
-import { reportMembers } from './report-members.ts'
+import { monitorMemberHealth } from './member-health.ts'
 import { unlessAborted } from './unless-aborted.ts'
 
 export type ConnectEtcdOptions = EtcdConnectOptions & {
@@ -13,11 +13,11 @@ export type ConnectEtcdOptions = EtcdConnectOptions & {
    * Persists which API was used at these endpoints. An upgrade to etcd 3.6 removes the v2 API; without this record, the
    * empty v3 keyspace would look as if all keys had been deleted.
    */
-  readonly memory?: ApiMemory | undefined
+  readonly memory?: ApiVersionFile | undefined
 }
 
 /** A small file that records the detected API across restarts. */
-export type ApiMemory = {
+export type ApiVersionFile = {
   /** The path of the file, for error messages. */
   readonly path: string
   /** `undefined` if nothing has been written yet. */
@@ -51,7 +51,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
       const { log, clock = systemClock, random = systemRandom } = options
       if (log !== undefined) {
         const urls = [...new Set(options.endpoints.map((url) => new URL(url).origin))]
-        void reportMembers({ endpoints: urls, ask: store.check, clock, random, log }, closing.signal)
+        void monitorMemberHealth({ endpoints: urls, ask: store.check, clock, random, log }, closing.signal)
       }
       // Keep the result even if every waiting caller has aborted.
       found = store

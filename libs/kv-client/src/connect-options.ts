@@ -3,14 +3,14 @@ import type { ClientTls, HttpClient } from '@cluster/http'
 import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
+import type { SavedMemberList } from './auto-sync.ts'
 import { createEndpoints } from './endpoints.ts'
-import type { KnownMembers } from './follow-members.ts'
 
 export type EtcdConnectOptions = {
   /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
   readonly endpoints: readonly string[]
   /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
-  readonly members?: KnownMembers | undefined
+  readonly members?: SavedMemberList | undefined
   /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
   readonly prefix?: Key
   readonly username?: string | undefined

@@ -1,10 +1,10 @@
 /** Connects to an etcd by its v2 API. */
 
 import { createHttpClient } from '@cluster/http'
+import { autoSyncEndpoints, listClientUrls } from './auto-sync.ts'
 import { createClientContext, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'
-import { checkEndpoint } from './exchange.ts'
-import { followMembers, listClientUrls } from './follow-members.ts'
+import { checkEndpointHealth } from './exchange.ts'
 import { basicAuthorization } from './redirects.ts'
 
 /**
@@ -20,12 +20,12 @@ export function connectEtcd2(options: EtcdConnectOptions): EtcdStore {
   const closing = new AbortController()
   if (options.members !== undefined) {
     const list = () => listClientUrls(connection, closing.signal)
-    void followMembers({ ...context, ...options.members, list }, closing.signal)
+    void autoSyncEndpoints({ ...context, ...options.members, list }, closing.signal)
   }
   return {
     ...createEtcd2Kv(connection),
     api: () => 'v2',
-    check: (endpoint) => checkEndpoint(connection, endpoint),
+    check: (endpoint) => checkEndpointHealth(connection, endpoint),
     addresses: client.addresses,
     [Symbol.asyncDispose]: () => {
       closing.abort()

@@ -4,19 +4,19 @@ import { isBelow, type Key, type KvEntry, type KvEvent, toRevision } from '@clus
 import type { KeysEvent, V2Node } from './v2-response.ts'
 
 /** The entries of all leaves below a node. */
-export function entriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
+export function leafEntriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
   const entries: KvEntry[] = []
   // No recursion: any client of the store can create a tree that is deep enough to overflow the stack.
   const open = [...top.nodes]
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     if (node.isDirectory) for (const child of node.nodes) open.push(child)
-    else entries.push(entryOf(node, keyOf))
+    else entries.push(kvEntryOf(node, keyOf))
   }
   return entries
 }
 
 /** Converts a leaf node to an entry. */
-export function entryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
+export function kvEntryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
   const { key, value = '', modifiedIndex, createdIndex } = node
   const ttlSeconds = remainingSeconds(node)
   const created = createdIndex === modifiedIndex ? {} : { createdRevision: toRevision(createdIndex) }
@@ -28,7 +28,7 @@ export function entryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
  * Converts a v2 watch response to an event below `prefix`; `undefined` if it affects no value there. Keys include the
  * client's namespace.
  */
-export function eventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
+export function kvEventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
   const { action, node, previous } = answer
   const revision = toRevision(node.modifiedIndex)
   const { key } = node

@@ -26,8 +26,14 @@ import {
 } from '@cluster/kv'
 import { err, ok, type Result } from '@cluster/prelude'
 import { ancestorIsValueError } from './errors.ts'
-import { entriesOf, entryOf } from './etcd2-codec.ts'
-import { type Connection, type Exchange, exchange, invalidAnswer, refusedBy } from './exchange.ts'
+import { kvEntryOf, leafEntriesOf } from './etcd2-codec.ts'
+import {
+  etcdRefusalError,
+  invalidResponseError,
+  type KeysRequest,
+  sendWithFailover,
+  type V2Connection,
+} from './exchange.ts'
 import { createRefreshCheck } from './refresh-support.ts'
 import type { KeysError, V2Node } from './v2-response.ts'
 import { watchLoop } from './watch-loop.ts'
@@ -39,7 +45,7 @@ const formSizeBytesMax = 10 * 1024 * 1024
 const [keyNotFound, compareFailed, notAFile, notADirectory, keyExists, unauthorized] = [100, 101, 102, 104, 105, 110]
 
 /** Creates a `Kv` on a v2 connection. */
-export function createEtcd2Kv(connection: Connection): Kv {
+export function createEtcd2Kv(connection: V2Connection): Kv {
   const { root } = connection
   const canRefresh = createRefreshCheck(connection)
   let clusterId: string | undefined
@@ -47,8 +53,8 @@ export function createEtcd2Kv(connection: Connection): Kv {
   const fromWire = (key: Key): Key => (root === '/' ? key : key === root ? '/' : key.slice(root.length))
   const pathOf = (key: Key): string => `/v2/keys${escapeKey(onWire(key))}`
 
-  const ask = async (method: Exchange['method'], target: string, signal?: AbortSignal, form?: string) => {
-    const answered = await exchange(connection, { method, target, signal, form })
+  const ask = async (method: KeysRequest['method'], target: string, signal?: AbortSignal, form?: string) => {
+    const answered = await sendWithFailover(connection, { method, target, signal, form })
     clusterId = answered.clusterId ?? clusterId
     return answered
   }
@@ -63,7 +69,7 @@ export function createEtcd2Kv(connection: Connection): Kv {
 
   const readEntry = async (key: Key, signal: AbortSignal | undefined): Promise<KvEntry | undefined> => {
     const node = await read(key, signal)
-    return node === undefined || node.isDirectory ? undefined : entryOf(node, fromWire)
+    return node === undefined || node.isDirectory ? undefined : kvEntryOf(node, fromWire)
   }
 
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
@@ -73,7 +79,7 @@ export function createEtcd2Kv(connection: Connection): Kv {
       // etcd ignores an empty `prevValue`, so compare the revision instead.
       const node = await read(key, signal)
       if (node?.isDirectory === true) throw namesDirectory(key)
-      const entry = node && entryOf(node, fromWire)
+      const entry = node && kvEntryOf(node, fromWire)
       if (entry?.value !== '') return conflict(key, entry)
       return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
     }
@@ -126,7 +132,7 @@ export function createEtcd2Kv(connection: Connection): Kv {
       checkSignal(signal)
       const { answer, endpoint } = await ask('GET', `${pathOf(prefix)}?recursive=true&quorum=true`, signal)
       if (answer.kind === 'refused' && !isNothingThere(answer)) throw refused(answer, endpoint)
-      const entries = answer.kind === 'done' ? entriesOf(answer.node, fromWire) : []
+      const entries = answer.kind === 'done' ? leafEntriesOf(answer.node, fromWire) : []
       return { revision: toRevision(answer.index), entries: entries.toSorted(compareEntries) }
     },
     get: async (key, signal) => {
@@ -181,11 +187,11 @@ const namesDirectory = (key: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
 
 function revisionOf(node: V2Node, endpoint: string): Revision {
-  if (node.modifiedIndex === 0) throw invalidAnswer(endpoint, 'a write at index 0')
+  if (node.modifiedIndex === 0) throw invalidResponseError(endpoint, 'a write at index 0')
   return toRevision(node.modifiedIndex)
 }
 
 function refused(answer: KeysError, endpoint: string): KvError {
   const hint = answer.errorCode === unauthorized ? 'check user, password and the rights of the user' : undefined
-  return refusedBy(endpoint, answer, hint)
+  return etcdRefusalError(endpoint, answer, hint)
 }

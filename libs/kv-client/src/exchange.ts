@@ -17,15 +17,15 @@ import { isClusterError } from '@cluster/prelude'
 import type { ClientContext } from './connect-options.ts'
 import type { Endpoint } from './endpoints.ts'
 import { abortedError } from './errors.ts'
-import { type Attempt, allEndpointsFailed, failOver } from './failover.ts'
+import { allEndpointsFailed, type EndpointAttempt, failOver } from './failover.ts'
 import { answerSizeBytesMax } from './limits.ts'
 import { fetchWithRedirects } from './redirects.ts'
 import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
 
 /** What all v2 requests of one client share. `authorization` is the value of that header. */
-export type Connection = ClientContext & { readonly client: HttpClient; readonly authorization: string | undefined }
+export type V2Connection = ClientContext & { readonly client: HttpClient; readonly authorization: string | undefined }
 
-export type Exchange = {
+export type KeysRequest = {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE'
   /** The escaped path and query. */
   readonly target: string
@@ -47,7 +47,7 @@ export type EndpointResponse = {
  * Tries the endpoints in order until one sends a valid response.
  * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/aborted`
  */
-export async function exchange(connection: Connection, request: Exchange): Promise<EndpointResponse> {
+export async function sendWithFailover(connection: V2Connection, request: KeysRequest): Promise<EndpointResponse> {
   const { endpoints, log } = connection
   const isWrite = request.method === 'PUT' || request.method === 'DELETE'
   const result = await failOver(endpoints, { isIdempotent: !isWrite }, async (endpoint) => {
@@ -64,20 +64,20 @@ export async function exchange(connection: Connection, request: Exchange): Promi
 }
 
 /** Checks the health of one endpoint with a local read, which puts no load on the other members. */
-export async function checkEndpoint(connection: Connection, endpoint: Endpoint): Promise<void> {
+export async function checkEndpointHealth(connection: V2Connection, endpoint: Endpoint): Promise<void> {
   const attempt = await tryEndpoint(connection, endpoint, { method: 'GET', target: '/v2/keys/any' })
   if (attempt.kind === 'failed' && attempt.isHealthy !== true) throw attempt.failure
 }
 
 async function tryEndpoint(
-  connection: Connection,
+  connection: V2Connection,
   endpoint: Endpoint,
-  request: Exchange,
-): Promise<Attempt<EndpointResponse, KvError>> {
+  request: KeysRequest,
+): Promise<EndpointAttempt<EndpointResponse, KvError>> {
   let response: FetchResponse
   let text: string
   try {
-    response = await fetchFrom(connection, endpoint, request)
+    response = await fetchFromEndpoint(connection, endpoint, request)
     text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
   } catch (error) {
     return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !wasNotSent(error) }
@@ -87,14 +87,14 @@ async function tryEndpoint(
     // A proxy answers 502 to 504 when its backend is unreachable.
     const error = [502, 503, 504].includes(response.status)
       ? cannotServe(endpoint, `status ${response.status}`)
-      : invalidAnswer(endpoint, decoded.error.found)
+      : invalidResponseError(endpoint, decoded.error.found)
     return { kind: 'failed', failure: error, mayHaveExecuted: true }
   }
   const answer = decoded.value
   if (answer.kind === 'refused' && response.status >= 500) {
     const remedy = remedies.get(answer.cause)
     const isRefused = remedy !== undefined
-    const error = isRefused ? refusedBy(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
+    const error = isRefused ? etcdRefusalError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
     return { kind: 'failed', failure: error, mayHaveExecuted: !isRefused, isHealthy: isRefused }
   }
   return { kind: 'answered', value: { endpoint, answer, clusterId: clusterIdOf(response.headers) } }
@@ -110,7 +110,7 @@ const remedies: ReadonlyMap<string, string> = new Map([
 const wordsOf = ({ reason, cause }: KeysError): string => (cause === '' ? reason : `${reason}: ${cause}`)
 
 /** Converts an etcd error to `kv/refused`, quoting its message. */
-export const refusedBy = (endpoint: Endpoint, answer: KeysError, hint?: string): KvError =>
+export const etcdRefusalError = (endpoint: Endpoint, answer: KeysError, hint?: string): KvError =>
   new KvError('kv/refused', `${endpoint} refused: ${wordsOf(answer)} (etcd error ${answer.errorCode})`, { hint })
 
 /** The cluster ID from the response headers. */
@@ -120,20 +120,24 @@ export const clusterIdOf = (headers: HttpHeaders): string | undefined => headerO
  * Sends a request to one endpoint. The request timeout applies to the response headers, and restarts at each redirect.
  * @throws HttpError, and KvError `kv/invalid-answer` for an invalid redirect
  */
-export function fetchFrom(connection: Connection, endpoint: Endpoint, request: Exchange): Promise<FetchResponse> {
+export function fetchFromEndpoint(
+  connection: V2Connection,
+  endpoint: Endpoint,
+  request: KeysRequest,
+): Promise<FetchResponse> {
   const { client, endpoints, requestTimeoutMs: timeToHeadersMs, authorization, socketPath } = connection
   const { method, target, form, signal, idleTimeoutMs = timeToHeadersMs } = request
   const body = form === undefined ? undefined : ({ type: 'form', text: form } as const)
   return fetchWithRedirects(
-    { client, authorization, endpoints: endpoints.all, refuse: (found) => invalidAnswer(endpoint, found) },
+    { client, authorization, endpoints: endpoints.all, refuse: (found) => invalidResponseError(endpoint, found) },
     { url: endpoint + target, method, body, socketPath, timeToHeadersMs, idleTimeoutMs, signal },
   )
 }
 
-/** Gets a small document from the preferred endpoint, without failover. Throws as `fetchFrom`. */
-export async function fetchText(connection: Connection, target: string, signal?: AbortSignal): Promise<string> {
+/** Gets a small document from the preferred endpoint, without failover. Throws as `fetchFromEndpoint`. */
+export async function fetchText(connection: V2Connection, target: string, signal?: AbortSignal): Promise<string> {
   const [endpoint = ''] = connection.endpoints.inOrder()
-  const { body } = await fetchFrom(connection, endpoint, { method: 'GET', target, signal })
+  const { body } = await fetchFromEndpoint(connection, endpoint, { method: 'GET', target, signal })
   return readText(body, { sizeBytesMax: 64 * 1024 })
 }
 
@@ -159,7 +163,7 @@ export function toKvError(cause: unknown, endpoint: Endpoint): KvError {
 const invalidResponseHint = 'check that the endpoint is the client address of an etcd with its v2 API on (--enable-v2)'
 
 /** The error for a response that is not valid for etcd. */
-export const invalidAnswer = (endpoint: Endpoint, found: string): KvError =>
+export const invalidResponseError = (endpoint: Endpoint, found: string): KvError =>
   new KvError('kv/invalid-answer', `${endpoint} does not answer as etcd does: found ${found}`, {
     hint: invalidResponseHint,
   })

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { type Attempt, failOver } from './failover.ts'
+import { type EndpointAttempt, failOver } from './failover.ts'
 
-async function run(isIdempotent: boolean, attempts: Readonly<Record<string, Attempt<string, string>>>) {
+async function run(isIdempotent: boolean, attempts: Readonly<Record<string, EndpointAttempt<string, string>>>) {
   const reports: string[] = []
   const endpoints = {
     inOrder: () => Object.keys(attempts),

@@ -6,7 +6,7 @@ import type { ClientContext } from './connect-options.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 /** The result of sending a request to one endpoint. */
-export type Attempt<Value, Failure> =
+export type EndpointAttempt<Value, Failure> =
   | { readonly kind: 'answered'; readonly value: Value }
   | {
       readonly kind: 'failed'
@@ -33,7 +33,7 @@ export type FailoverFailure<Failure> = {
 export async function failOver<Value, Failure>(
   endpoints: Pick<Endpoints, 'inOrder' | 'succeeded' | 'failed'>,
   { isIdempotent }: { readonly isIdempotent: boolean },
-  attempt: (endpoint: Endpoint) => Promise<Attempt<Value, Failure>>,
+  attempt: (endpoint: Endpoint) => Promise<EndpointAttempt<Value, Failure>>,
 ): Promise<Result<Value, FailoverFailure<Failure>>> {
   const failures: Failure[] = []
   for (const endpoint of endpoints.inOrder()) {
@@ -52,7 +52,7 @@ export async function failOver<Value, Failure>(
 const codesByImportance: readonly KvErrorCode[] = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer', 'kv/refused']
 
 /** The first of the errors that say most: a refusal, then an invalid response, a timeout, an unreachable endpoint. */
-export const mostInformative = (failures: readonly KvError[]): KvError =>
+export const mostInformativeError = (failures: readonly KvError[]): KvError =>
   failures.reduce((best, next) =>
     codesByImportance.indexOf(next.code) > codesByImportance.indexOf(best.code) ? next : best,
   )
@@ -60,7 +60,7 @@ export const mostInformative = (failures: readonly KvError[]): KvError =>
 /** Combines the failures of all endpoints into one error, with the most informative code among them. */
 export function allEndpointsFailed(failures: readonly KvError[], context: ClientContext): KvError {
   const { endpoints, requestTimeoutMs } = context
-  const best = mostInformative(failures)
+  const best = mostInformativeError(failures)
   if (failures.length === 1 || best.code === 'kv/refused') return best
   return new KvError(
     best.code,

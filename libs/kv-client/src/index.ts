@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 export { connectEtcd2 } from './connect.ts'
-export { type ApiMemory, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
+export { type ApiVersionFile, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
 export type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 
@@ -30,5 +30,5 @@ export type { V2Node } from './v2-response.ts'
 
 // For the test that compares docs/operating.md with the limits.
 
-export type { KnownMembers } from './follow-members.ts'
+export type { SavedMemberList } from './auto-sync.ts'
 export { answerSizeBytesMax } from './limits.ts'

@@ -2,13 +2,13 @@
  * Detects support for `refresh=true`, which renews a TTL without a watch event. Before etcd 2.3.7 it corrupts the event
  * history, and before 2.3 it empties the value, so the client checks the version first.
  */
-import { type Connection, fetchText } from './exchange.ts'
+import { fetchText, type V2Connection } from './exchange.ts'
 
 /**
  * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
  * normal put.
  */
-export function createRefreshCheck(connection: Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
+export function createRefreshCheck(connection: V2Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
   let answer: boolean | undefined
   return async (signal) => {
     // A failed request is not cached, so the next call asks again.

@@ -16,12 +16,19 @@ import { type FetchResponse, readText } from '@cluster/http'
 import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
 import { err, jitteredBackoffMs, ok, type Result } from '@cluster/prelude'
 import type { Endpoint } from './endpoints.ts'
-import { eventOf } from './etcd2-codec.ts'
-import { type Connection, clusterIdOf, exchange, fetchFrom, invalidAnswer, toKvError } from './exchange.ts'
-import { failOver, mostInformative, watchRetry } from './failover.ts'
+import { kvEventOf } from './etcd2-codec.ts'
+import {
+  clusterIdOf,
+  fetchFromEndpoint,
+  invalidResponseError,
+  sendWithFailover,
+  toKvError,
+  type V2Connection,
+} from './exchange.ts'
+import { failOver, mostInformativeError, watchRetry } from './failover.ts'
 import { decodeKeysResponse, indexHeader, type KeysEvent } from './v2-response.ts'
 
-type WatchOptions = Connection & {
+type WatchOptions = V2Connection & {
   /** The path of the prefix on the server, escaped: `/v2/keys/a`. */
   readonly path: string
   /** The prefix, including the client's namespace. */
@@ -92,7 +99,7 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
       failuresInRow = 0
       for (const answer of outcome.value) {
         next = answer.node.modifiedIndex + 1
-        const event = eventOf(answer, prefix)
+        const event = kvEventOf(answer, prefix)
         if (event !== undefined) emit(event)
       }
       continue
@@ -122,14 +129,14 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
     cut.signal.addEventListener('abort', () => signal.removeEventListener('abort', onAbort), { once: true })
     try {
       const request = { method: 'GET', target, signal: cut.signal, idleTimeoutMs: Number.POSITIVE_INFINITY } as const
-      const response = await fetchFrom(options, endpoint, request)
+      const response = await fetchFromEndpoint(options, endpoint, request)
       if (response.status !== 200) throw await refusal(endpoint, response)
       const answering = clusterIdOf(response.headers)
       if (clusterId !== undefined && answering !== undefined && answering !== clusterId) {
         throw new KvError('kv/compacted', `${endpoint} belongs to another cluster than the revision ${next - 1}`)
       }
       const index = indexHeader(response.headers)
-      if (index === undefined) throw invalidAnswer(endpoint, 'a watch without a valid X-Etcd-Index')
+      if (index === undefined) throw invalidResponseError(endpoint, 'a watch without a valid X-Etcd-Index')
       if (index < next - 1) await checkNotRewound(options, next - 1)
       return { kind: 'answered', value: { endpoint, response, cut } }
     } catch (error) {
@@ -140,15 +147,15 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
     }
   })
   if (result.ok) return result.value
-  throw mostInformative(result.error.failures)
+  throw mostInformativeError(result.error.failures)
 }
 
 async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvError> {
   const text = await readText(response.body, { sizeBytesMax: 1024 * 1024 })
   const decoded = decodeKeysResponse(response.status, response.headers, text)
-  if (!decoded.ok) return invalidAnswer(endpoint, decoded.error.found)
+  if (!decoded.ok) return invalidResponseError(endpoint, decoded.error.found)
   const answer = decoded.value
-  if (answer.kind === 'done') return invalidAnswer(endpoint, `status ${response.status} to a watch`)
+  if (answer.kind === 'done') return invalidResponseError(endpoint, `status ${response.status} to a watch`)
   if (answer.errorCode === 401)
     return new KvError('kv/compacted', `${endpoint}: ${answer.cause}`, { hint: 'read again' })
   if (response.status >= 500)
@@ -164,7 +171,7 @@ async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvE
  */
 async function checkNotRewound(options: WatchOptions, seen: number): Promise<void> {
   const { path, signal } = options
-  const { answer, endpoint } = await exchange(options, { method: 'GET', target: `${path}?quorum=true`, signal })
+  const { answer, endpoint } = await sendWithFailover(options, { method: 'GET', target: `${path}?quorum=true`, signal })
   if (answer.index >= seen) return
   throw new KvError('kv/compacted', `${endpoint} is at index ${answer.index}, before ${seen} that was seen already`, {
     hint: 'the store was restored or replaced; read again',
@@ -188,8 +195,8 @@ async function finishPoll(
     const answers: KeysEvent[] = []
     for (const line of text.split(/\n(?=\{)/)) {
       const decoded = decodeKeysResponse(response.status, response.headers, line)
-      if (!decoded.ok) return err(invalidAnswer(endpoint, decoded.error.found))
-      if (decoded.value.kind !== 'done') return err(invalidAnswer(endpoint, decoded.value.reason))
+      if (!decoded.ok) return err(invalidResponseError(endpoint, decoded.error.found))
+      if (decoded.value.kind !== 'done') return err(invalidResponseError(endpoint, decoded.value.reason))
       answers.push(decoded.value)
     }
     return ok(answers)
@@ -210,7 +217,7 @@ async function probe(options: WatchOptions, endpoint: Endpoint, signal: AbortSig
     // A recent response to another request already proves that the server is alive.
     if (clock.monotonicMs() - options.endpoints.answeredAtMs(endpoint) < probeMs) continue
     try {
-      const response = await fetchFrom(options, endpoint, { method: 'HEAD', target: path, signal })
+      const response = await fetchFromEndpoint(options, endpoint, { method: 'HEAD', target: path, signal })
       await readText(response.body)
     } catch (error) {
       return signal.aborted ? undefined : toKvError(error, endpoint)

@@ -1,14 +1,14 @@
 /** Applies commands in order through the `ip` and `bridge` batch processes, and maps each failure to its command. */
 
 import { BatchProcess } from './batch-process.ts'
-import { failureOf } from './errors.ts'
+import { commandFailureOf } from './errors.ts'
 import type { ProgramHost } from './run-program.ts'
 import { batchLine, deviceOf, type NetworkCommand, programOf } from './state/command.ts'
 import type { Failure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
 /** The two batch processes. Only one `apply` may run at a time. */
-export class Batches implements AsyncDisposable {
+export class BatchRunner implements AsyncDisposable {
   readonly #programs: Readonly<Record<'ip' | 'bridge', BatchProcess>>
   /** Device names used since the processes started. They cache the interface index of each. */
   readonly #named = new Set<string>()
@@ -103,7 +103,7 @@ export class Batches implements AsyncDisposable {
     if (outcome.kind === 'died') return this.#runOneByOne(commands)
     return [...outcome.errors].flatMap(([index, errorText]) => {
       const command = commands[index]
-      return (command && failureOf(command, errorText)) ?? []
+      return (command && commandFailureOf(command, errorText)) ?? []
     })
   }
 
@@ -126,13 +126,13 @@ export class Batches implements AsyncDisposable {
       const doneCount = outcome.kind === 'done' ? rest.length : countMarks(outcome.errors, rest.length)
       for (const [at, command] of rest.slice(0, doneCount).entries()) {
         const errorText = outcome.errors.get(2 * at)
-        const failure = errorText === undefined ? undefined : failureOf(command, errorText)
+        const failure = errorText === undefined ? undefined : commandFailureOf(command, errorText)
         if (failure !== undefined) failures.push(failure)
       }
       const culprit = rest[doneCount]
       rest = rest.slice(doneCount + 1)
       if (outcome.kind === 'done' || culprit === undefined) break
-      const failure = failureOf(culprit, outcome.stderrTail)
+      const failure = commandFailureOf(culprit, outcome.stderrTail)
       if (failure === undefined) continue
       failures.push(failure)
       // Fail all commands with the same cause at once, instead of restarting the process for each.

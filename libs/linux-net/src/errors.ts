@@ -61,7 +61,7 @@ const absent =
   /no such process|no such file or directory|cannot assign requested address|address not found|device not found|no such device|cannot find device/i
 
 /** Converts a program's error message to a `Failure`; `undefined` for a delete whose object is already gone. */
-export function failureOf(command: NetworkCommand, errorText: string): Failure | undefined {
+export function commandFailureOf(command: NetworkCommand, errorText: string): Failure | undefined {
   if (command.kind.startsWith('delete-') && absent.test(errorText)) return undefined
   const text = errorText.trim()
   const reason = wordings.find(([words]) => words.test(text))?.[1] ?? 'other'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { KnownNetwork } from './known-network.ts'
 import { parseMonitorLine } from './monitor-line.ts'
+import { NetworkStateCache } from './network-state-cache.ts'
 import { emptyState, type NetworkState } from './state/network-state.ts'
 
 // Recorded with iproute2 6.1.0 on Linux 6.18.
@@ -83,7 +83,7 @@ describe('news', () => {
     neighbours: [{ device: 'flannel.1', ip: '10.5.2.0', mac: '02:00:00:00:00:01' }],
     forwarding: [{ device: 'flannel.1', mac: '02:00:00:00:00:01', remote: '10.78.0.3' }],
   }
-  const known = new KnownNetwork(state, {
+  const known = new NetworkStateCache(state, {
     devices: [{ name: 'flannel.1', kind: 'vxlan' }],
     networks: ['10.5.0.0/16'],
     routeProtocol: '156',

@@ -1,14 +1,14 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
 
-import { Batches } from './batches.ts'
+import { BatchRunner } from './batches.ts'
 import { SystemFilter } from './kernel-filter.ts'
-import { KnownNetwork } from './known-network.ts'
 import { startMonitor } from './monitor.ts'
 import { parseMonitorLine } from './monitor-line.ts'
+import { NetworkStateCache } from './network-state-cache.ts'
 import { observeNetwork } from './observe.ts'
 import type { ProgramHost } from './run-program.ts'
 import type { NetworkCommand } from './state/command.ts'
-import { removal } from './state/diff.ts'
+import { planRemoval } from './state/diff.ts'
 import type { FilterMode } from './state/filter.ts'
 import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
@@ -31,7 +31,7 @@ const linesMax = 50_000
  * @throws LinuxNetError `linux-net/program-missing`
  */
 export async function openKernel(options: KernelOptions): Promise<Kernel> {
-  const batches = new Batches(options)
+  const batches = new BatchRunner(options)
   try {
     await batches.start()
   } catch (error) {
@@ -44,20 +44,20 @@ export async function openKernel(options: KernelOptions): Promise<Kernel> {
 class SystemKernel implements Kernel {
   readonly filter: KernelFilter
   readonly #host: ProgramHost
-  readonly #batches: Batches
+  readonly #batches: BatchRunner
   readonly #listeners = new Set<PendingChange>()
   /** The tail of the queue that serialises `observe` and `apply`. */
   #turn: Promise<unknown> = Promise.resolve()
   #busy = false
   #heard: string[] = []
-  #known: KnownNetwork | undefined
+  #known: NetworkStateCache | undefined
   /** The last cached state, kept after an outside change to decide which events are relevant. */
-  #before: KnownNetwork | undefined
+  #before: NetworkStateCache | undefined
   #devicesChanged = false
   #monitor: AsyncDisposable | undefined
   #monitorError: { readonly error: unknown } | undefined
 
-  constructor(options: KernelOptions, batches: Batches) {
+  constructor(options: KernelOptions, batches: BatchRunner) {
     this.#host = options
     this.#batches = batches
 
@@ -75,7 +75,7 @@ class SystemKernel implements Kernel {
       if (state.links.some(({ name, index }) => ![undefined, index].includes(before.get(name))))
         this.#devicesChanged = true
       this.#batches.know(state.links)
-      this.#known = new KnownNetwork(state, ownership)
+      this.#known = new NetworkStateCache(state, ownership)
       this.#before = this.#known
       return state
     })
@@ -137,7 +137,7 @@ class SystemKernel implements Kernel {
   }
 
   async removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly Failure[]> {
-    const { commands } = removal(await this.observe(ownership, signal), ownership)
+    const { commands } = planRemoval(await this.observe(ownership, signal), ownership)
     const failures = await this.apply(commands, signal)
     for (const network of ownership.networks) await this.filter.remove(network, signal)
     return failures

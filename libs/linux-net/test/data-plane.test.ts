@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { foldSum, sumWords } from '../src/udp-tunnel/checksum.ts'
 import { CounterBlock } from '../src/udp-tunnel/counters.ts'
 import { DataPlane } from '../src/udp-tunnel/data-plane.ts'
-import { offloadBytes, segmentBytesOf, writeBundleOffload } from '../src/udp-tunnel/offload.ts'
+import { gsoSizeOf, vnetHeaderBytes, writeGsoHeader } from '../src/udp-tunnel/offload.ts'
 import { buildPeerTable } from '../src/udp-tunnel/peer-table.ts'
 import { isTransportChecksumRight } from '../src/udp-tunnel/segment.ts'
 import { FakeTunnelSystem } from './fake-tunnel-system.ts'
@@ -36,13 +36,13 @@ function makePlane(more: { isBundling?: boolean; isSenderChecked?: boolean } = {
 
 /** A packet as it comes out of the device. */
 const plain = (fields: PacketFields): Uint8Array =>
-  Uint8Array.of(...new Uint8Array(offloadBytes), ...makePacket(fields))
+  Uint8Array.of(...new Uint8Array(vnetHeaderBytes), ...makePacket(fields))
 /** A bundle as it comes out of the device. */
 function bundleOf(payloadBytes: number, segmentBytes: number, fields: PacketFields = {}): Uint8Array {
   const packet = makePacket({ payload: countedBytes(payloadBytes), ...fields })
-  const bytes = new Uint8Array(offloadBytes + packet.length)
-  writeBundleOffload(viewOf(bytes), 0, 1, 40, segmentBytes, 20, 16)
-  bytes.set(packet, offloadBytes)
+  const bytes = new Uint8Array(vnetHeaderBytes + packet.length)
+  writeGsoHeader(viewOf(bytes), 0, 1, 40, segmentBytes, 20, 16)
+  bytes.set(packet, vnetHeaderBytes)
   return bytes
 }
 const isSound = (packet: Uint8Array): boolean =>
@@ -118,7 +118,7 @@ describe('from the device', () => {
   it('what is none of ours is dropped and counted, answered where that may be', () => {
     const { system, plane, counters } = makePlane()
     const sixth = plain({})
-    sixth[offloadBytes] = 0x60
+    sixth[vnetHeaderBytes] = 0x60
     system.deviceReads.push(sixth, plain({ timeToLive: 1 }), plain({ destination: '10.5.9.9' }), new Uint8Array(22))
     plane.readDevice()
     expect(counters.read()).toMatchObject({
@@ -126,7 +126,7 @@ describe('from the device', () => {
       unreachableAnswers: 1,
       drops: { 'not-ipv4': 1, 'ttl-expired': 1, 'no-route': 1, truncated: 1 },
     })
-    expect([...(system.deviceWrites[0]?.subarray(offloadBytes + 20, offloadBytes + 22) ?? [])]).toEqual([3, 0])
+    expect([...(system.deviceWrites[0]?.subarray(vnetHeaderBytes + 20, vnetHeaderBytes + 22) ?? [])]).toEqual([3, 0])
   })
   it('an end of the device is thrown', () => {
     const { system, plane } = makePlane()
@@ -154,8 +154,8 @@ describe('from the socket', () => {
     system.arrivals.push(gathered, { from: peer, bytes: fromPeer(300, { identification: 3 }) })
     expect(plane.readSocket()).toBe(false)
     const [written = new Uint8Array(0)] = system.deviceWrites
-    expect([system.deviceWrites.length, written.length, segmentBytesOf(viewOf(written), 0)]).toEqual([1, 450, 100])
-    expect(written[offloadBytes + 8]).toBe(62)
+    expect([system.deviceWrites.length, written.length, gsoSizeOf(viewOf(written), 0)]).toEqual([1, 450, 100])
+    expect(written[vnetHeaderBytes + 8]).toBe(62)
     expect(counters.read()).toMatchObject({ receivedPackets: 4, receivedBytes: 560, deviceWrites: 1, socketReads: 1 })
   })
   it('a bundle that the kernel refuses is written packet by packet', () => {

@@ -1,6 +1,6 @@
 /** The kernel as the data plane sees it, in memory: queues for device and socket, and failures on demand. */
 import { constants } from 'node:os'
-import { messageBytes, messageField, type System } from '../src/udp-tunnel/system.ts'
+import { mmsghdrBytes, mmsghdrField, type Syscalls } from '../src/udp-tunnel/syscalls.ts'
 import { viewOf } from './packets.ts'
 
 export type Datagram = { readonly address: number; readonly port: number; readonly bytes: Uint8Array }
@@ -14,7 +14,7 @@ export type Arrival = {
 
 type Region = { readonly base: number; readonly bytes: Uint8Array }
 
-export class FakeTunnelSystem implements System {
+export class FakeTunnelSystem implements Syscalls {
   /** Each read of the device takes the first. */
   readonly deviceReads: Uint8Array[] = []
   readonly deviceWrites: Uint8Array[] = []
@@ -68,15 +68,15 @@ export class FakeTunnelSystem implements System {
     const taken = this.arrivals.splice(0, count)
     if (taken.length === 0) return this.#fail('EAGAIN')
     for (const [index, { from, bytes, gatheredSize, isCut = false }] of taken.entries()) {
-      const view = viewOf(this.#bytes(messages + index * messageBytes, messageBytes))
-      const vector = viewOf(this.#bytes(this.#pointer(view, messageField.vectors), 16))
+      const view = viewOf(this.#bytes(messages + index * mmsghdrBytes, mmsghdrBytes))
+      const vector = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.vectors), 16))
       this.#bytes(this.#pointer(vector, 0), bytes.length).set(bytes)
-      viewOf(this.#bytes(this.#pointer(view, messageField.name), 16)).setUint32(4, from)
-      view.setUint32(messageField.moved, bytes.length, true)
-      view.setUint32(messageField.flags, isCut ? 0x20 : 0, true)
-      view.setUint32(messageField.controlBytes, gatheredSize === undefined ? 0 : 24, true)
+      viewOf(this.#bytes(this.#pointer(view, mmsghdrField.name), 16)).setUint32(4, from)
+      view.setUint32(mmsghdrField.moved, bytes.length, true)
+      view.setUint32(mmsghdrField.flags, isCut ? 0x20 : 0, true)
+      view.setUint32(mmsghdrField.controlBytes, gatheredSize === undefined ? 0 : 24, true)
       if (gatheredSize === undefined) continue
-      const control = viewOf(this.#bytes(this.#pointer(view, messageField.control), 24))
+      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.control), 24))
       control.setUint32(8, 17, true)
       control.setUint32(12, 104, true)
       control.setUint32(16, gatheredSize, true)
@@ -93,14 +93,14 @@ export class FakeTunnelSystem implements System {
         if (index > 0) this.sends.push(packets)
         return index > 0 ? index : this.#fail(failure)
       }
-      const view = viewOf(this.#bytes(messages + index * messageBytes, messageBytes))
-      const name = viewOf(this.#bytes(this.#pointer(view, messageField.name), 16))
+      const view = viewOf(this.#bytes(messages + index * mmsghdrBytes, mmsghdrBytes))
+      const name = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.name), 16))
       const all = this.#gather(
-        this.#pointer(view, messageField.vectors),
-        view.getUint32(messageField.vectorCount, true),
+        this.#pointer(view, mmsghdrField.vectors),
+        view.getUint32(mmsghdrField.vectorCount, true),
       )
-      const isCut = view.getUint32(messageField.controlBytes, true) > 0
-      const control = viewOf(this.#bytes(this.#pointer(view, messageField.control), 24))
+      const isCut = view.getUint32(mmsghdrField.controlBytes, true) > 0
+      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.control), 24))
       const size = isCut ? control.getUint16(16, true) : all.length
       const before = this.datagrams.length
       for (let at = 0; at < all.length; at += size) {

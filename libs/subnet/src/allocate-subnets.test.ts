@@ -2,7 +2,7 @@ import { isClusterError } from '@cluster/prelude'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { allocateSubnets } from './allocate-subnets.ts'
-import { overlap4, parseNet4 } from './ip-net.ts'
+import { nets4Overlap, parseNet4 } from './ip-net.ts'
 
 it('gives the lowest free subnets, in the order of the names', () =>
   expect(
@@ -53,6 +53,6 @@ it('never gives an address to two hosts', () =>
       const nets = Object.values(subnets).flatMap((text) => parseNet4(text) ?? [])
       expect(nets).toHaveLength(new Set(wishes.map(([, name]) => name)).size)
       for (const [at, one] of nets.entries())
-        expect(nets.slice(at + 1).some((other) => overlap4(one, other))).toBe(false)
+        expect(nets.slice(at + 1).some((other) => nets4Overlap(one, other))).toBe(false)
     }),
   ))

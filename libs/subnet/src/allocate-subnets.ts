@@ -4,7 +4,7 @@
  */
 
 import { SubnetError } from './errors.ts'
-import { lowestFree } from './free-subnets.ts'
+import { lowestFreeSubnets } from './free-subnets.ts'
 import { formatIp4, formatIp6, type Net4, type Net6, parseNet4, parseNet6, toIp4, toIp6 } from './ip-net.ts'
 
 /**
@@ -35,7 +35,12 @@ export function allocateSubnets(
     .map(parseNetwork)
     .filter((net) => bitsOf(net) === bits)
   const wanting = [...new Set(names)].filter((name) => !Object.hasOwn(taken, name))
-  const free = lowestFree(bits, { subnetMin: whole.ip, subnetMax, subnetLength: length }, sameFamily, wanting.length)
+  const free = lowestFreeSubnets(
+    bits,
+    { subnetMin: whole.ip, subnetMax, subnetLength: length },
+    sameFamily,
+    wanting.length,
+  )
   if (free.length < wanting.length) {
     const message = `${network} is full: ${wanting.length - free.length} of ${wanting.length} hosts get none`
     const hint = 'use a larger network or smaller subnets, or free some'

@@ -7,8 +7,8 @@ import {
   beginAllocation,
   continueAllocation,
   defaultPolicy,
+  flannel09Policy,
   isFinished,
-  originalPolicy,
 } from './allocate.ts'
 import { parseIp4, parseIp6, toIp4, toIp6 } from './ip-net.ts'
 import { parseSubnetKey, readLease, type Subnet, subnetKey } from './lease.ts'
@@ -254,12 +254,14 @@ describe('without IPv4', () => {
 
 describe('policies', () => {
   it('of the original end after ten lost races', () => {
-    const steps = play({}, Array.from({ length: 10 }, () => [listed(), conflict]).flat(), originalPolicy)
+    const steps = play({}, Array.from({ length: 10 }, () => [listed(), conflict]).flat(), flannel09Policy)
     expect(steps.filter((step) => step.startsWith('create')).length).toBe(10)
     expect(steps.at(-1)).toBe('subnet/max-retries: Max retries reached trying to acquire a subnet')
   })
   it('of the original end when nobody answers', () =>
-    expect(play({}, [{ kind: 'no-answer', text: 'refused' }], originalPolicy).at(-1)).toBe('subnet/no-answer: refused'))
+    expect(play({}, [{ kind: 'no-answer', text: 'refused' }], flannel09Policy).at(-1)).toBe(
+      'subnet/no-answer: refused',
+    ))
   it('of ours look again when nobody answers, whatever was asked', () =>
     expect(play({}, [listed(), { kind: 'no-answer', text: 'timeout' }, listed(mine('10.5.1.0-24'))]).at(-1)).toBe(
       'adopt 10.5.1.0-24 ttl=86400',

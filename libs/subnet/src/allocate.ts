@@ -10,14 +10,14 @@
 import { backoffMs, type Random } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import type { AllocationErrorCode } from './errors.ts'
-import type { Candidate } from './free-subnets.ts'
+import type { SubnetCandidate } from './free-subnets.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
 import {
   type AllocationPlan,
   findOlderOverlap,
-  isOwn,
+  isOwnLease,
+  type LeaseListing,
   type ListedLease,
-  type Listing,
   planAllocation,
   type SubnetRequest,
 } from './plan-allocation.ts'
@@ -47,7 +47,7 @@ export const defaultPolicy: AllocationPolicy = {
 }
 
 /** The policy of flanneld 0.9: ten attempts without a delay. */
-export const originalPolicy: AllocationPolicy = {
+export const flannel09Policy: AllocationPolicy = {
   attemptsMax: 10,
   confirms: false,
   deletesFirst: true,
@@ -73,7 +73,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly reason: string
     }
   /** Write our attributes to this key if it does not exist. Answer: `done` or `conflict`. */
-  | (Candidate & { readonly kind: 'create'; readonly ttlSeconds: number; readonly reason: string })
+  | (SubnetCandidate & { readonly kind: 'create'; readonly ttlSeconds: number; readonly reason: string })
   /** Wait for this time. Answer: `done`. */
   | { readonly kind: 'pause'; readonly delayMs: number; readonly reason: string }
   /** Final: this machine has the subnet. */
@@ -92,7 +92,7 @@ type Acquired = Extract<AllocationStep, { readonly kind: 'acquired' }>
 
 /** The result of the last step. */
 export type AllocationAnswer<Listed extends ListedLease = ListedLease> =
-  | { readonly kind: 'listed'; readonly listing: Listing<Listed> }
+  | { readonly kind: 'listed'; readonly listing: LeaseListing<Listed> }
   | { readonly kind: 'done' }
   /** The condition did not hold, nothing was written. `isGone`: the key does not exist. */
   | { readonly kind: 'conflict'; readonly isGone?: boolean | undefined }
@@ -167,7 +167,7 @@ export function continueAllocation<Listed extends ListedLease>(
 
 function decide<Listed extends ListedLease>(
   allocation: Allocation<Listed>,
-  listing: Listing<Listed>,
+  listing: LeaseListing<Listed>,
   random: Random,
 ): Allocation<Listed> {
   const plan = planAllocation(allocation.applicant, listing, random, allocation.lost)
@@ -205,7 +205,7 @@ function failed(code: AllocationErrorCode, message: string, hint: string): Alloc
   return { kind: 'failed', code, message, hint }
 }
 
-function acquired(how: Acquired['how'], { key, subnet }: Candidate, ttlSeconds: number | undefined): Acquired {
+function acquired(how: Acquired['how'], { key, subnet }: SubnetCandidate, ttlSeconds: number | undefined): Acquired {
   return { kind: 'acquired', how, key, subnet, ttlSeconds }
 }
 
@@ -213,11 +213,11 @@ function acquired(how: Acquired['how'], { key, subnet }: Candidate, ttlSeconds: 
 function confirm<Listed extends ListedLease>(
   { unconfirmed: _, ...allocation }: Allocation<Listed>,
   created: Acquired,
-  listing: Listing<Listed>,
+  listing: LeaseListing<Listed>,
   random: Random,
 ): Allocation<Listed> {
   const { applicant } = allocation
-  const own = listing.leases.find((lease) => lease.key === created.key && isOwn(applicant, lease))
+  const own = listing.leases.find((lease) => lease.key === created.key && isOwnLease(applicant, lease))
   if (own === undefined) return again(allocation, `${created.key} was gone before it was confirmed`, random)
   const rival = findOlderOverlap(applicant, listing, own)
   if (rival === undefined) return settled(allocation, created)

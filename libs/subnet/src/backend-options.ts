@@ -1,7 +1,7 @@
 /** The options of a backend, from the Backend object of the network configuration (docs/rules/flannel.md §2). */
 import { foldGoName, type JsonValue } from '@cluster/go-text'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
-import type { ConfigProblem } from './config-members.ts'
+import type { ConfigProblem } from './config-fields.ts'
 import type { NetworkConfig } from './network-config.ts'
 
 /** Options of the udp backend, which tunnels packets through a TUN device and this process. */

@@ -6,7 +6,7 @@ import {
   renderNspawnFiles,
   renderPodmanDefault,
 } from './container-options.ts'
-import { parseSubnetEnv, parseVariables, type SubnetEnv } from './subnet-env.ts'
+import { parseEnvFile, parseSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
 const sample = 'FLANNEL_NETWORK=10.1.0.0/16\nFLANNEL_SUBNET=10.1.74.1/24\nFLANNEL_MTU=1472\nFLANNEL_IPMASQ=false\n'
 const individual = [
@@ -17,7 +17,7 @@ const individual = [
 const combined = '" --bip=10.1.74.1/24 --ip-masq=true --mtu=1472"'
 
 const docker = (text: string | undefined, flags?: DockerFlags, environment?: Readonly<Record<string, string>>) => {
-  const rendered = renderDockerOptions(text === undefined ? undefined : parseVariables(text), flags, environment)
+  const rendered = renderDockerOptions(text === undefined ? undefined : parseEnvFile(text), flags, environment)
   return rendered.ok ? rendered.value.split('\n').slice(0, -1) : rendered.error.message
 }
 

@@ -4,7 +4,7 @@
  */
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import { formatNet4, formatNet6, parseNet4 } from './ip-net.ts'
-import { gateway4, gateway6, type SubnetEnv } from './subnet-env.ts'
+import { gatewayIp4, gatewayIp6, type SubnetEnv } from './subnet-env.ts'
 
 /** The flags of `mk-docker-opts.sh`. */
 export type DockerFlags = {
@@ -97,10 +97,10 @@ export function podmanCreateArguments(
     'create',
     '--driver=bridge',
     `--interface-name=${bridge}`,
-    ...(subnet === undefined ? [] : [`--subnet=${formatNet4(subnet)}`, `--gateway=${gateway4(subnet)}`]),
+    ...(subnet === undefined ? [] : [`--subnet=${formatNet4(subnet)}`, `--gateway=${gatewayIp4(subnet)}`]),
     ...(ipv6Subnet === undefined
       ? []
-      : ['--ipv6', `--subnet=${formatNet6(ipv6Subnet)}`, `--gateway=${gateway6(ipv6Subnet)}`]),
+      : ['--ipv6', `--subnet=${formatNet6(ipv6Subnet)}`, `--gateway=${gatewayIp6(ipv6Subnet)}`]),
     `--opt=mtu=${mtu}`,
     ...(ipMasq ? ['--opt=mode=unmanaged'] : []),
     name,
@@ -120,8 +120,8 @@ export function renderPodmanDefault({ subnet, ipv6Subnet, mtu }: SubnetEnv): str
     driver: 'bridge',
     network_interface: 'podman0',
     subnets: [
-      ...(subnet === undefined ? [] : [{ subnet: formatNet4(subnet), gateway: gateway4(subnet) }]),
-      ...(ipv6Subnet === undefined ? [] : [{ subnet: formatNet6(ipv6Subnet), gateway: gateway6(ipv6Subnet) }]),
+      ...(subnet === undefined ? [] : [{ subnet: formatNet4(subnet), gateway: gatewayIp4(subnet) }]),
+      ...(ipv6Subnet === undefined ? [] : [{ subnet: formatNet6(ipv6Subnet), gateway: gatewayIp6(ipv6Subnet) }]),
     ],
     ipv6_enabled: ipv6Subnet !== undefined,
     internal: false,
@@ -146,8 +146,8 @@ export function renderNspawnFiles(
 ): readonly RenderedFile[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   const network = [
-    ...(subnet === undefined ? [] : [`Address=${gateway4(subnet)}/${subnet.length}`, 'DHCPServer=yes']),
-    ...(ipv6Subnet === undefined ? [] : [`Address=${gateway6(ipv6Subnet)}/${ipv6Subnet.length}`, 'IPv6SendRA=yes']),
+    ...(subnet === undefined ? [] : [`Address=${gatewayIp4(subnet)}/${subnet.length}`, 'DHCPServer=yes']),
+    ...(ipv6Subnet === undefined ? [] : [`Address=${gatewayIp6(ipv6Subnet)}/${ipv6Subnet.length}`, 'IPv6SendRA=yes']),
     'ConfigureWithoutCarrier=yes',
     `IPMasquerade=${ipMasq ? 'no' : 'both'}`,
   ]

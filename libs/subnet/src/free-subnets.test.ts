@@ -2,7 +2,7 @@ import { seededRandom } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { candidatesMax, pickFreeSubnet } from './free-subnets.ts'
-import { formatNet4, formatNet6, net4, parseNet4, parseNet6, toIp4 } from './ip-net.ts'
+import { formatNet4, formatNet6, parseNet4, parseNet6, toIp4, toNet4 } from './ip-net.ts'
 import { describeSubnet, type Subnet, subnetsOverlap } from './lease.ts'
 import { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 
@@ -23,7 +23,7 @@ const drawable = (config: NetworkConfig, taken: readonly Subnet[]): readonly str
 function naive({ subnetMin, subnetMax, subnetLength }: NetworkConfig, taken: readonly Subnet[]): readonly string[] {
   const free: string[] = []
   for (let ip: number = subnetMin; ip <= subnetMax && free.length < candidatesMax; ip += 2 ** (32 - subnetLength)) {
-    const v4 = net4(toIp4(ip), subnetLength)
+    const v4 = toNet4(toIp4(ip), subnetLength)
     if (!taken.some((other) => subnetsOverlap({ v4 }, other))) free.push(formatNet4(v4))
   }
   return free
@@ -32,7 +32,7 @@ function naive({ subnetMin, subnetMax, subnetLength }: NetworkConfig, taken: rea
 const leases = fc.array(
   fc
     .tuple(fc.integer({ min: 0, max: 2 ** 11 - 1 }), fc.integer({ min: 20, max: 30 }))
-    .map(([offset, length]) => ({ v4: net4(toIp4(0x0a05_0000 + offset * 4), length) })),
+    .map(([offset, length]) => ({ v4: toNet4(toIp4(0x0a05_0000 + offset * 4), length) })),
   { maxLength: 60 },
 )
 
@@ -51,7 +51,7 @@ describe('drawFreeSubnet', () => {
       IPv6Network: 'fc00::/62',
       IPv6SubnetMin: 'fc00:0:0:2::',
     })
-    const taken = [{ v4: parseNet4('10.5.2.0/24') ?? net4(toIp4(0), 0) }]
+    const taken = [{ v4: parseNet4('10.5.2.0/24') ?? toNet4(toIp4(0), 0) }]
     const random = seededRandom(3)
     const drawn = Array.from({ length: 200 }, () => pickFreeSubnet(config, taken, random)?.subnet)
     expect(new Set(drawn.map((subnet) => subnet?.v4 && formatNet4(subnet.v4)))).toEqual(

@@ -1,7 +1,7 @@
 /** Finds the free subnets of a network, and picks one at random. Source: docs/rules/flannel.md §3, step 5. */
 
 import type { Random } from '@cluster/prelude'
-import { type Net4, type Net6, net4, net6, toIp4, toIp6 } from './ip-net.ts'
+import { type Net4, type Net6, toIp4, toIp6, toNet4, toNet6 } from './ip-net.ts'
 import { type Subnet, subnetKey } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
 
@@ -9,23 +9,27 @@ import type { NetworkConfig } from './network-config.ts'
 export const candidatesMax = 100
 
 /** A subnet and its key in the store. They differ only if SubnetMin is not aligned, which only flannel 0.9 allows. */
-export type Candidate = { readonly subnet: Subnet; readonly key: string }
+export type SubnetCandidate = { readonly subnet: Subnet; readonly key: string }
 
 /**
  * Picks one of the lowest free subnets at random, independently for each address family; `undefined` if a family has
  * none.
  * @param taken subnets that must not be overlapped
  */
-export function pickFreeSubnet(config: NetworkConfig, taken: readonly Subnet[], random: Random): Candidate | undefined {
+export function pickFreeSubnet(
+  config: NetworkConfig,
+  taken: readonly Subnet[],
+  random: Random,
+): SubnetCandidate | undefined {
   const { enableIpv4, ipv6 } = config
   const draw = (free: readonly bigint[]) => free[Math.floor(random.next() * free.length)]
   const [taken4, taken6] = [taken.flatMap(({ v4 }) => v4 ?? []), taken.flatMap(({ v6 }) => v6 ?? [])]
-  const ip4 = enableIpv4 ? draw(lowestFree(32, config, taken4)) : undefined
-  const ip6 = ipv6 && draw(lowestFree(128, ipv6, taken6))
+  const ip4 = enableIpv4 ? draw(lowestFreeSubnets(32, config, taken4)) : undefined
+  const ip6 = ipv6 && draw(lowestFreeSubnets(128, ipv6, taken6))
   const v4 = ip4 === undefined ? undefined : { ip: toIp4(Number(ip4)), length: config.subnetLength }
   const v6 = ip6 === undefined ? undefined : ipv6 && { ip: toIp6(ip6), length: ipv6.subnetLength }
   if ((enableIpv4 && !v4) || (ipv6 && !v6) || (!v4 && !v6)) return undefined
-  const subnet = { ...(v4 && { v4: net4(v4.ip, v4.length) }), ...(v6 && { v6: net6(v6.ip, v6.length) }) }
+  const subnet = { ...(v4 && { v4: toNet4(v4.ip, v4.length) }), ...(v6 && { v6: toNet6(v6.ip, v6.length) }) }
   return { subnet, key: subnetKey({ v4, v6 }) }
 }
 
@@ -37,7 +41,7 @@ type SubnetBounds = {
 }
 
 /** The first addresses of the lowest free subnets, in one pass over the leases. @param bits the size of an address */
-export function lowestFree(
+export function lowestFreeSubnets(
   bits: 32 | 128,
   bounds: SubnetBounds,
   taken: readonly (Net4 | Net6)[],

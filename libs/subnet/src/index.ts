@@ -14,7 +14,7 @@ export {
   isFinished,
 } from './allocate.ts'
 export { allocateSubnets } from './allocate-subnets.ts'
-export type { ConfigProblem } from './config-members.ts'
+export type { ConfigProblem } from './config-fields.ts'
 export {
   podmanCreateArguments,
   renderDockerOptions,
@@ -24,8 +24,6 @@ export {
 export { defaultNetworkPrefix, defaultSubnetFile } from './defaults.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
 export {
-  contains4,
-  contains6,
   formatIp4,
   formatIp6,
   formatNet4,
@@ -34,8 +32,10 @@ export {
   type Ip6,
   type Net4,
   type Net6,
-  overlap4,
-  overlap6,
+  net4Contains,
+  net6Contains,
+  nets4Overlap,
+  nets6Overlap,
   parseIp4,
   parseIp6,
   parseNet4,
@@ -45,7 +45,7 @@ export {
   encodeAttributes,
   type Lease,
   type LeaseAttributes,
-  type LeaseReading,
+  type ParsedLease,
   parseAttributes,
   parseSubnetKey,
   readLease,
@@ -55,8 +55,8 @@ export {
 export { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 export {
   type AllocationPlan,
+  type LeaseListing,
   type ListedLease,
-  type Listing,
   planAllocation,
   type SubnetRequest,
 } from './plan-allocation.ts'
@@ -65,10 +65,10 @@ export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts
 
 // For sibling packages, and for the tests that compare with recorded flannel behaviour.
 
-export { type AllocationPolicy, originalPolicy } from './allocate.ts'
+export { type AllocationPolicy, flannel09Policy } from './allocate.ts'
 export { backendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
-export { configLengthMax } from './config-members.ts'
-export { isMachineAddress, size4, toIp4, unsetIp4 } from './ip-net.ts'
+export { configLengthMax } from './config-fields.ts'
+export { addressCount4, isMachineAddress, toIp4, unsetIp4 } from './ip-net.ts'
 export { jsonDepthMax } from './json-text.ts'
 export {
   describeSubnet,
@@ -80,5 +80,5 @@ export {
 } from './lease.ts'
 export { networkConflicts } from './local-conflicts.ts'
 export type { ConfigProfile } from './network-config.ts'
-export { isTooWide } from './plan-allocation.ts'
-export { parseVariables, previousSubnet } from './subnet-env.ts'
+export { coversWholeNetwork } from './plan-allocation.ts'
+export { parseEnvFile, previousSubnet } from './subnet-env.ts'

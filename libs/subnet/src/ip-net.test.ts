@@ -2,22 +2,22 @@ import { BlockList, isIPv4, isIPv6 } from 'node:net'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  contains4,
-  contains6,
   formatIp4,
   formatIp6,
   formatNet4,
   formatNet6,
-  net4,
-  net6,
-  overlap4,
-  overlap6,
+  net4Contains,
+  net6Contains,
+  nets4Overlap,
+  nets6Overlap,
   parseIp4,
   parseIp6,
   parseNet4,
   parseNet6,
   toIp4,
   toIp6,
+  toNet4,
+  toNet6,
 } from './ip-net.ts'
 
 const ip4s = fc.integer({ min: 0, max: 2 ** 32 - 1 }).map(toIp4)
@@ -119,7 +119,7 @@ describe('networks', () => {
       fc.property(ip4s, ip4s, fc.integer({ min: 0, max: 32 }), (ip, other, length) => {
         const list = new BlockList()
         list.addSubnet(formatIp4(ip), length, 'ipv4')
-        expect(contains4(net4(ip, length), other)).toBe(list.check(formatIp4(other), 'ipv4'))
+        expect(net4Contains(toNet4(ip, length), other)).toBe(list.check(formatIp4(other), 'ipv4'))
       }),
     ))
   it('overlap when one holds the first address of the other', () =>
@@ -130,12 +130,12 @@ describe('networks', () => {
         fc.integer({ min: 0, max: 8 }),
         fc.integer({ min: 0, max: 8 }),
         (ip, other, length, otherLength) => {
-          const [a, b] = [net4(ip, length), net4(other, otherLength)]
-          expect(overlap4(a, b)).toBe(contains4(a, b.ip) || contains4(b, a.ip))
-          expect(overlap4(a, b)).toBe(overlap4(b, a))
-          const [a6, b6] = [net6(toIp6(BigInt(ip) << 96n), length), net6(toIp6(BigInt(other) << 96n), otherLength)]
-          expect(overlap6(a6, b6)).toBe(overlap4(a, b))
-          expect(contains6(a6, b6.ip)).toBe(contains4(a, b.ip))
+          const [a, b] = [toNet4(ip, length), toNet4(other, otherLength)]
+          expect(nets4Overlap(a, b)).toBe(net4Contains(a, b.ip) || net4Contains(b, a.ip))
+          expect(nets4Overlap(a, b)).toBe(nets4Overlap(b, a))
+          const [a6, b6] = [toNet6(toIp6(BigInt(ip) << 96n), length), toNet6(toIp6(BigInt(other) << 96n), otherLength)]
+          expect(nets6Overlap(a6, b6)).toBe(nets4Overlap(a, b))
+          expect(net6Contains(a6, b6.ip)).toBe(net4Contains(a, b.ip))
         },
       ),
     ))

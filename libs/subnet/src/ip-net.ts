@@ -37,30 +37,30 @@ export const isMachineAddress = (ip: Ip4): boolean => {
 }
 
 /** How many addresses a network of this length has: 1 to 2^32. */
-export const size4 = (length: number): number => 2 ** (32 - length)
+export const addressCount4 = (length: number): number => 2 ** (32 - length)
 
 /** How many addresses a network of this length has: 1 to 2^128. */
-export const size6 = (length: number): bigint => 1n << BigInt(128 - length)
+export const addressCount6 = (length: number): bigint => 1n << BigInt(128 - length)
 
 /** The network of this length that holds the address: host bits are dropped. */
-export const net4 = (ip: Ip4, length: number): Net4 => ({ ip: toIp4(ip - (ip % size4(length))), length })
+export const toNet4 = (ip: Ip4, length: number): Net4 => ({ ip: toIp4(ip - (ip % addressCount4(length))), length })
 
 /** The network of this length that holds the address: host bits are dropped. */
-export const net6 = (ip: Ip6, length: number): Net6 => ({ ip: toIp6(ip - (ip % size6(length))), length })
+export const toNet6 = (ip: Ip6, length: number): Net6 => ({ ip: toIp6(ip - (ip % addressCount6(length))), length })
 
 /** Whether the address lies in the network. */
-export const contains4 = (net: Net4, ip: Ip4): boolean => net4(ip, net.length).ip === net4(net.ip, net.length).ip
+export const net4Contains = (net: Net4, ip: Ip4): boolean => toNet4(ip, net.length).ip === toNet4(net.ip, net.length).ip
 
 /** Whether the address lies in the network. */
-export const contains6 = (net: Net6, ip: Ip6): boolean => net6(ip, net.length).ip === net6(net.ip, net.length).ip
+export const net6Contains = (net: Net6, ip: Ip6): boolean => toNet6(ip, net.length).ip === toNet6(net.ip, net.length).ip
 
 /** Whether the networks share an address. */
-export const overlap4 = (one: Net4, other: Net4): boolean =>
-  one.length <= other.length ? contains4(one, other.ip) : contains4(other, one.ip)
+export const nets4Overlap = (one: Net4, other: Net4): boolean =>
+  one.length <= other.length ? net4Contains(one, other.ip) : net4Contains(other, one.ip)
 
 /** Whether the networks share an address. */
-export const overlap6 = (one: Net6, other: Net6): boolean =>
-  one.length <= other.length ? contains6(one, other.ip) : contains6(other, one.ip)
+export const nets6Overlap = (one: Net6, other: Net6): boolean =>
+  one.length <= other.length ? net6Contains(one, other.ip) : net6Contains(other, one.ip)
 
 /** The address of a dotted quad, or of an IPv4-mapped IPv6 address (`::ffff:10.3.5.0`); `undefined` for other text. */
 export function parseIp4(text: string): Ip4 | undefined {
@@ -136,14 +136,14 @@ export function formatIp6(ip: Ip6): string {
 export function parseNet4(text: string): Net4 | undefined {
   const { address, length } = splitNet(text, 32)
   const ip = parseDotted(address)
-  return ip === undefined || length === undefined ? undefined : net4(ip, length)
+  return ip === undefined || length === undefined ? undefined : toNet4(ip, length)
 }
 
 /** `fc00::/48` as a network; host bits are dropped. */
 export function parseNet6(text: string): Net6 | undefined {
   const { address, length } = splitNet(text, 128)
   const ip = parseIp6(address)
-  return ip === undefined || length === undefined ? undefined : net6(ip, length)
+  return ip === undefined || length === undefined ? undefined : toNet6(ip, length)
 }
 
 function splitNet(text: string, bits: number): { readonly address: string; readonly length: number | undefined } {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { jsonMembers, knownMembers, parseJson } from './json-text.ts'
+import { jsonMembers, knownJsonMembers, parseJson } from './json-text.ts'
 
 describe('jsonMembers', () => {
   it('gives values as they are written', () =>
@@ -26,7 +26,7 @@ describe('jsonMembers', () => {
 describe('knownMembers', () => {
   it('finds names in any case, the odd letters included', () =>
     expect(
-      knownMembers('{"NETWORK":1,"\u017fubnetlen":2,"networ\u212a":3,"other":4}', ['Network', 'SubnetLen']).map(
+      knownJsonMembers('{"NETWORK":1,"\u017fubnetlen":2,"networ\u212a":3,"other":4}', ['Network', 'SubnetLen']).map(
         ({ name, text }) => [name, text],
       ),
     ).toEqual([

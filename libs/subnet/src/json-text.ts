@@ -80,16 +80,16 @@ const isNamed = (name: string): ((known: string) => boolean) => {
 }
 
 /** The members that match one of `names`, ignoring case, in order and under that canonical name. */
-export function knownMembers<Name extends string>(
+export function knownJsonMembers<Name extends string>(
   text: string,
   names: readonly Name[],
 ): readonly (JsonMember & { readonly name: Name })[] {
   return jsonMembers(text).flatMap((member) => {
-    const name = nameAmong(names, member.name)
+    const name = matchFieldName(names, member.name)
     return name === undefined ? [] : [{ ...member, name }]
   })
 }
 
 /** Finds the entry of `names` that matches `name`, ignoring case. */
-export const nameAmong = <Name extends string>(names: readonly Name[], name: string): Name | undefined =>
+export const matchFieldName = <Name extends string>(names: readonly Name[], name: string): Name | undefined =>
   names.find((known) => known === name) ?? names.find(isNamed(name))

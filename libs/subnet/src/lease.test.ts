@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { net4, net6, parseIp4, parseIp6, toIp4, toIp6 } from './ip-net.ts'
+import { parseIp4, parseIp6, toIp4, toIp6, toNet4, toNet6 } from './ip-net.ts'
 import {
   describeSubnet,
   encodeAttributes,
@@ -17,10 +17,10 @@ import {
 
 const nets4 = fc
   .tuple(fc.integer({ min: 0, max: 2 ** 32 - 1 }), fc.integer({ min: 1, max: 31 }))
-  .map(([ip, length]) => net4(toIp4(ip), length))
+  .map(([ip, length]) => toNet4(toIp4(ip), length))
 const nets6 = fc
   .tuple(fc.bigInt({ min: 0n, max: (1n << 128n) - 1n }), fc.integer({ min: 1, max: 127 }))
-  .map(([ip, length]) => net6(toIp6(ip), length))
+  .map(([ip, length]) => toNet6(toIp6(ip), length))
 const subnets: fc.Arbitrary<Subnet> = fc.oneof(
   nets4.map((v4) => ({ v4 })),
   nets6.map((v6) => ({ v6 })),
@@ -129,7 +129,7 @@ describe('readLease', () => {
       kind: 'lease',
       lease: {
         key: '10.5.34.0-024',
-        subnet: { v4: net4(ip('10.5.34.0'), 24) },
+        subnet: { v4: toNet4(ip('10.5.34.0'), 24) },
         attributes: { publicIp: ip('192.0.2.7'), backendType: '' },
         ttlSeconds: 5,
       },
@@ -173,8 +173,8 @@ describe('subnets', () => {
     expect(dual && third && subnetsOverlap(dual, third)).toBe(false)
   })
   it('are the same in both families only', () => {
-    const v4 = net4(ip('10.42.3.0'), 24)
+    const v4 = toNet4(ip('10.42.3.0'), 24)
     expect(sameSubnet({ v4 }, { v4 })).toBe(true)
-    expect(sameSubnet({ v4 }, { v4, v6: net6(toIp6(1n << 127n), 64) })).toBe(false)
+    expect(sameSubnet({ v4 }, { v4, v6: toNet6(toIp6(1n << 127n), 64) })).toBe(false)
   })
 })

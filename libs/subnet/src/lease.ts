@@ -13,16 +13,16 @@ import {
   type Ip6,
   type Net4,
   type Net6,
-  net4,
-  net6,
-  overlap4,
-  overlap6,
+  nets4Overlap,
+  nets6Overlap,
   parseIp4,
   parseIp6,
+  toNet4,
+  toNet6,
   unsetIp4,
 } from './ip-net.ts'
 import { findJsonFault } from './json-fault.ts'
-import { isTooDeep, jsonDepthMax, knownMembers, parseJson } from './json-text.ts'
+import { isTooDeep, jsonDepthMax, knownJsonMembers, parseJson } from './json-text.ts'
 
 /** The subnet of one machine: IPv4, IPv6, or both. */
 export type Subnet = { readonly v4?: Net4 | undefined; readonly v6?: Net6 | undefined }
@@ -70,18 +70,18 @@ export function parseSubnetKey(text: string): Subnet | undefined {
   const [, address4 = '', digits4 = '', address6, digits6] = parts
   const [ip4, length4] = [parseIp4(address4), Number(digits4)]
   if (ip4 === undefined || length4 > 31) return undefined
-  if (address6 === undefined) return length4 === 0 ? undefined : { v4: net4(ip4, length4) }
+  if (address6 === undefined) return length4 === 0 ? undefined : { v4: toNet4(ip4, length4) }
   const [ip6, length6] = [parseIp6(address6), Number(digits6)]
   if (ip6 === undefined || length6 === 0 || length6 > 127) return undefined
-  const v6 = net6(ip6, length6)
-  if (length4 > 0) return { v4: net4(ip4, length4), v6 }
+  const v6 = toNet6(ip6, length6)
+  if (length4 > 0) return { v4: toNet4(ip4, length4), v6 }
   return ip4 === unsetIp4 ? { v6 } : undefined
 }
 
 /** Whether the subnets share an address of either family. */
 export const subnetsOverlap = (one: Subnet, other: Subnet): boolean =>
-  (one.v4 !== undefined && other.v4 !== undefined && overlap4(one.v4, other.v4)) ||
-  (one.v6 !== undefined && other.v6 !== undefined && overlap6(one.v6, other.v6))
+  (one.v4 !== undefined && other.v4 !== undefined && nets4Overlap(one.v4, other.v4)) ||
+  (one.v6 !== undefined && other.v6 !== undefined && nets6Overlap(one.v6, other.v6))
 
 /** Whether the two are the same subnet, in both families. */
 export const sameSubnet = (one: Subnet, other: Subnet): boolean => subnetKey(one) === subnetKey(other)
@@ -134,7 +134,7 @@ const isPlainName = (text: string, name: string): boolean =>
 
 function spelledAttributes(text: string): LeaseAttributes | undefined {
   let attributes: LeaseAttributes = { publicIp: unsetIp4, backendType: '' }
-  for (const member of knownMembers(text, members)) {
+  for (const member of knownJsonMembers(text, members)) {
     const next = withMember(attributes, member.name, member.text)
     if (next === undefined) return undefined
     attributes = next
@@ -149,12 +149,12 @@ function withMember(
 ): LeaseAttributes | undefined {
   // Addresses are taken from the text between the quotes, escapes not decoded.
   if (name === 'PublicIP') {
-    const publicIp = parseIp4(unquoted(text))
+    const publicIp = parseIp4(stripQuotes(text))
     return publicIp === undefined ? undefined : { ...attributes, publicIp }
   }
   if (name === 'PublicIPv6') {
     if (text === 'null') return attributes
-    const publicIpv6 = parseIp6(unquoted(text))
+    const publicIpv6 = parseIp6(stripQuotes(text))
     return publicIpv6 === undefined ? undefined : { ...attributes, publicIpv6 }
   }
   const value = parseJson(text)
@@ -166,7 +166,7 @@ function withMember(
 }
 
 /** The text between the outer quotes; text without quotes as it is. */
-export const unquoted = (text: string): string => text.replace(/^"+|"+$/g, '')
+export const stripQuotes = (text: string): string => text.replace(/^"+|"+$/g, '')
 
 /** Why an entry is not a valid lease. Logs and status show one example of each kind. */
 export type LeaseFault =
@@ -181,7 +181,7 @@ export type LeaseFault =
   | 'backend-type'
 
 /** The result of parsing one entry as a lease. The key is without its path. */
-export type LeaseReading =
+export type ParsedLease =
   | { readonly kind: 'lease'; readonly lease: Lease & { readonly key: string } }
   /** The key is a subnet, but the value is invalid. The subnet may be in use, so it must not be allocated. */
   | (InvalidEntry & { readonly kind: 'blocked'; readonly subnet: Subnet })
@@ -203,11 +203,11 @@ export function readLease(entry: {
   readonly key: string
   readonly value: string
   readonly ttlSeconds?: number | undefined
-}): LeaseReading {
+}): ParsedLease {
   const { key, value, ttlSeconds } = entry
   const subnet = parseSubnetKey(key)
   if (subnet === undefined) return { kind: 'junk', key, ...keyFaultOf(key) }
-  const blocked = (fault: LeaseFault, reason: string): LeaseReading => ({ kind: 'blocked', key, subnet, fault, reason })
+  const blocked = (fault: LeaseFault, reason: string): ParsedLease => ({ kind: 'blocked', key, subnet, fault, reason })
   if (value.length > leaseValueLengthMax)
     return blocked('length', `the value is longer than ${leaseValueLengthMax} characters`)
   if (isTooDeep(value)) return blocked('depth', `the value has more than ${jsonDepthMax} levels`)

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { net4, parseIp4, parseNet4, toIp4 } from './ip-net.ts'
+import { parseIp4, parseNet4, toIp4, toNet4 } from './ip-net.ts'
 import { networkConflicts } from './local-conflicts.ts'
 
 const ip = (text: string) => parseIp4(text) ?? toIp4(0)
-const net = (text: string) => parseNet4(text) ?? net4(toIp4(0), 0)
+const net = (text: string) => parseNet4(text) ?? toNet4(toIp4(0), 0)
 
 const conflicts = (network: string) =>
   networkConflicts({

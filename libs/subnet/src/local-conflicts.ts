@@ -2,7 +2,7 @@
  * Detects overlaps between the overlay network and a machine's own routes, addresses and store, before the first route
  * is set (docs/rules/flannel.md §11, traps 1, 14, 19 and 20). Pure.
  */
-import { contains4, formatIp4, formatNet4, type Ip4, type Net4, overlap4 } from './ip-net.ts'
+import { formatIp4, formatNet4, type Ip4, type Net4, net4Contains, nets4Overlap } from './ip-net.ts'
 
 /** A destination that this machine reaches without the overlay. */
 type LocalNetwork = {
@@ -36,14 +36,14 @@ export function networkConflicts(machine: LocalNetwork): readonly NetworkConflic
     conflicts.push({ kind, message: `Network ${formatNet4(network)} ${what}`, hint })
   const hint = 'choose a Network that no machine uses, or remove the route'
   for (const { destination, device } of routes) {
-    if (destination.length === 0 || ownDevices.includes(device) || !overlap4(destination, network)) continue
+    if (destination.length === 0 || ownDevices.includes(device) || !nets4Overlap(destination, network)) continue
     add('route', `overlaps the route to ${formatNet4(destination)} on ${device}`, hint)
   }
   for (const { ip, device } of addresses) {
-    if (!contains4(network, ip) || ownDevices.includes(device)) continue
+    if (!net4Contains(network, ip) || ownDevices.includes(device)) continue
     add('address', `holds the address ${formatIp4(ip)} of ${device}`, hint)
   }
-  for (const ip of stores.filter((store) => contains4(network, store))) {
+  for (const ip of stores.filter((store) => net4Contains(network, store))) {
     add('store', `holds the address ${formatIp4(ip)} of the store`, 'choose a Network that does not hold the store')
   }
   return conflicts

@@ -5,7 +5,13 @@
  */
 import type { JsonObject } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type ConfigProblem, type ProfileRules, readBackend, readMembers, unknownSettings } from './config-members.ts'
+import {
+  type ConfigProblem,
+  type ProfileRules,
+  parseConfigFields,
+  readBackend,
+  unknownSettings,
+} from './config-fields.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { validateIpv4, validateIpv6 } from './network-rules.ts'
 
@@ -45,7 +51,7 @@ export type NetworkConfig = {
 }
 
 /** A parsed configuration, with warnings for the operator. */
-export type ConfigReading = { readonly config: NetworkConfig; readonly warnings: readonly string[] }
+export type ParsedNetworkConfig = { readonly config: NetworkConfig; readonly warnings: readonly string[] }
 
 const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
   ours: { sanity: 'strict', needsNetwork: true, ipv6: true, nftables: true, lowerCase: false },
@@ -62,7 +68,7 @@ const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
 export function parseNetworkConfig(
   text: string,
   profile: ConfigProfile = 'ours',
-): Result<ConfigReading, ConfigProblem> {
+): Result<ParsedNetworkConfig, ConfigProblem> {
   const reading = parseUnder(text, profiles[profile])
   if (profile !== 'ours') return reading.ok ? ok({ config: reading.value, warnings: [] }) : reading
   const original = parseUnder(text, profiles['v0.9.1'])
@@ -94,7 +100,7 @@ function warningsOf(config: NetworkConfig, original: Result<NetworkConfig, Confi
 }
 
 function parseUnder(text: string, rules: ProfileRules): Result<NetworkConfig, ConfigProblem> {
-  const read = readMembers(text, rules)
+  const read = parseConfigFields(text, rules)
   if (!read.ok) return read
   const { enableIpv4, enableIpv6, enableNftables, backendText } = read.value
   const ipv4 = enableIpv4 ? validateIpv4(read.value.ipv4, rules) : ok(read.value.ipv4)

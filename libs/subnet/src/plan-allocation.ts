@@ -13,8 +13,8 @@ import {
   isMachineAddress,
   type Net4,
   type Net6,
-  net4,
-  net6,
+  toNet4,
+  toNet6,
 } from './ip-net.ts'
 import { describeSubnet, type Lease, type Subnet, sameSubnet, subnetKey, subnetsOverlap } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
@@ -28,7 +28,7 @@ export type ListedLease = Lease & {
 }
 
 /** All entries below `PREFIX/subnets`, at one revision. */
-export type Listing<Listed extends ListedLease = ListedLease> = {
+export type LeaseListing<Listed extends ListedLease = ListedLease> = {
   readonly leases: readonly Listed[]
   /** Subnets whose key exists but whose value is invalid. They are not allocated. */
   readonly blocked?: readonly Subnet[] | undefined
@@ -66,15 +66,15 @@ export type AllocationPlan<Listed extends ListedLease = ListedLease> = {
  */
 export function planAllocation<Listed extends ListedLease>(
   applicant: SubnetRequest,
-  listing: Listing<Listed>,
+  listing: LeaseListing<Listed>,
   random: Random,
   lost: readonly string[] = [],
 ): AllocationPlan<Listed> {
   const { config, only } = applicant
-  const own = listing.leases.filter((lease) => isOwn(applicant, lease))
+  const own = listing.leases.filter((lease) => isOwnLease(applicant, lease))
   const wanted = own.filter(({ subnet }) => only === undefined || sameSubnet(subnet, only))
   const adopted = wanted.find(
-    (lease) => fits(lease.subnet, config) && findOlderOverlap(applicant, listing, lease) === undefined,
+    (lease) => fitsConfig(lease.subnet, config) && findOlderOverlap(applicant, listing, lease) === undefined,
   )
   const owner = describeOwner(applicant)
   if (adopted !== undefined) {
@@ -86,7 +86,12 @@ export function planAllocation<Listed extends ListedLease>(
   const taken = [...foreignSubnets(applicant, listing), ...own.map(({ subnet }) => subnet)]
   const isUnused = (subnet: Subnet): boolean => !taken.some((other) => subnetsOverlap(subnet, other))
   const previous = only ?? applicant.previous
-  if (previous !== undefined && fits(previous, config) && isUnused(previous) && !lost.includes(subnetKey(previous))) {
+  if (
+    previous !== undefined &&
+    fitsConfig(previous, config) &&
+    isUnused(previous) &&
+    !lost.includes(subnetKey(previous))
+  ) {
     const reason = `Found previously leased subnet (${describeSubnet(previous)}), reusing`
     return { deletions, outcome: { kind: 'create', key: subnetKey(previous), subnet: previous, reason } }
   }
@@ -104,7 +109,7 @@ export function planAllocation<Listed extends ListedLease>(
 }
 
 /** Whether the lease belongs to the requesting machine. */
-export const isOwn = ({ config, publicIp, publicIpv6 }: SubnetRequest, { attributes }: Lease): boolean =>
+export const isOwnLease = ({ config, publicIp, publicIpv6 }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4
     ? attributes.publicIp === publicIp && publicIp !== 0
     : publicIpv6 !== undefined && attributes.publicIpv6 === publicIpv6
@@ -114,22 +119,24 @@ const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
 /** Whether a subnet covers the whole network. Such a lease is ignored, because it would exhaust every allocator. */
-export const isTooWide = ({ length }: { readonly length: number }, network: { readonly length: number }): boolean =>
-  length <= network.length
+export const coversWholeNetwork = (
+  { length }: { readonly length: number },
+  network: { readonly length: number },
+): boolean => length <= network.length
 
 /** The leases of other machines, except those that cover the whole network. */
 function foreignLeases<Listed extends ListedLease>(
   applicant: SubnetRequest,
-  { leases }: Listing<Listed>,
+  { leases }: LeaseListing<Listed>,
 ): readonly Listed[] {
   const { network, subnetLength, ipv6 } = applicant.config
   // flannel 0.9 accepts a network that consists of one subnet, so such a lease is valid.
-  const isWide4 = (net: Net4): boolean => isTooWide(net, network) && net.length < subnetLength
+  const isWide4 = (net: Net4): boolean => coversWholeNetwork(net, network) && net.length < subnetLength
   const isWide6 = (net: Net6): boolean =>
-    ipv6 !== undefined && isTooWide(net, ipv6.network) && net.length < ipv6.subnetLength
+    ipv6 !== undefined && coversWholeNetwork(net, ipv6.network) && net.length < ipv6.subnetLength
   return leases.filter(
     (lease) =>
-      !isOwn(applicant, lease) &&
+      !isOwnLease(applicant, lease) &&
       isOwned(applicant, lease) &&
       !(lease.subnet.v4 !== undefined && isWide4(lease.subnet.v4)) &&
       !(lease.subnet.v6 !== undefined && isWide6(lease.subnet.v6)),
@@ -137,21 +144,21 @@ function foreignLeases<Listed extends ListedLease>(
 }
 
 /** The subnets that must not be allocated: other machines' leases, and ownerless entries that fit this network. */
-function foreignSubnets(applicant: SubnetRequest, listing: Listing): readonly Subnet[] {
+function foreignSubnets(applicant: SubnetRequest, listing: LeaseListing): readonly Subnet[] {
   const nameless = [
     ...listing.leases.filter((lease) => !isOwned(applicant, lease)).map(({ subnet }) => subnet),
     ...(listing.blocked ?? []),
   ]
   return [
     ...foreignLeases(applicant, listing).map(({ subnet }) => subnet),
-    ...nameless.filter((subnet) => fits(subnet, applicant.config)),
+    ...nameless.filter((subnet) => fitsConfig(subnet, applicant.config)),
   ]
 }
 
 /** Finds an older lease of another machine that overlaps the given one. */
 export const findOlderOverlap = <Listed extends ListedLease>(
   applicant: SubnetRequest,
-  listing: Listing<Listed>,
+  listing: LeaseListing<Listed>,
   { subnet, createdRevision = Number.POSITIVE_INFINITY }: ListedLease,
 ): Listed | undefined =>
   foreignLeases(applicant, listing).find(
@@ -159,25 +166,25 @@ export const findOlderOverlap = <Listed extends ListedLease>(
   )
 
 /** Whether the subnet is one that the configuration gives out: its families, its length, its bounds. */
-export function fits({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
+export function fitsConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
   if ((v4 !== undefined) !== enableIpv4 || (v6 === undefined) !== (ipv6 === undefined)) return false
   const fits4 =
     v4 === undefined ||
     (v4.length === config.subnetLength &&
-      v4.ip >= net4(config.subnetMin, v4.length).ip &&
-      v4.ip <= net4(config.subnetMax, v4.length).ip)
+      v4.ip >= toNet4(config.subnetMin, v4.length).ip &&
+      v4.ip <= toNet4(config.subnetMax, v4.length).ip)
   const fits6 =
     v6 === undefined ||
     ipv6 === undefined ||
     (v6.length === ipv6.subnetLength &&
-      v6.ip >= net6(ipv6.subnetMin, v6.length).ip &&
-      v6.ip <= net6(ipv6.subnetMax, v6.length).ip)
+      v6.ip >= toNet6(ipv6.subnetMin, v6.length).ip &&
+      v6.ip <= toNet6(ipv6.subnetMax, v6.length).ip)
   return fits4 && fits6
 }
 
 function uselessReason({ subnet }: Lease, owner: string, config: NetworkConfig): string {
   const found = `Found lease (${describeSubnet(subnet)}) for current IP (${owner})`
-  return fits(subnet, config)
+  return fitsConfig(subnet, config)
     ? `${found} but it overlaps an older lease of another machine, deleting`
     : `${found} but not compatible with current config, deleting`
 }

@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { net4, net6, toIp4, toIp6 } from './ip-net.ts'
+import { toIp4, toIp6, toNet4, toNet6 } from './ip-net.ts'
 import { describeSubnet } from './lease.ts'
-import { parseSubnetEnv, parseVariables, previousSubnet, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
+import { parseEnvFile, parseSubnetEnv, previousSubnet, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
 const nets4 = fc
   .tuple(fc.integer({ min: 0, max: 2 ** 32 - 1 }), fc.integer({ min: 1, max: 30 }))
-  .map(([ip, length]) => net4(toIp4(ip), length))
+  .map(([ip, length]) => toNet4(toIp4(ip), length))
 const nets6 = fc
   .tuple(fc.bigInt({ min: 0n, max: (1n << 128n) - 1n }), fc.integer({ min: 1, max: 126 }))
-  .map(([ip, length]) => net6(toIp6(ip), length))
+  .map(([ip, length]) => toNet6(toIp6(ip), length))
 const common = { mtu: fc.integer({ min: 1, max: 65_535 }), ipMasq: fc.boolean() }
 const envs: fc.Arbitrary<SubnetEnv> = fc.oneof(
   fc.record({ network: nets4, subnet: nets4, ...common }),
@@ -27,8 +27,8 @@ describe('the subnet file', () => {
   it('is that of the original, byte for byte', () =>
     expect(
       renderSubnetEnv({
-        network: net4(toIp4(0x0a05_0000), 16),
-        subnet: net4(toIp4(0x0a05_2200), 24),
+        network: toNet4(toIp4(0x0a05_0000), 16),
+        subnet: toNet4(toIp4(0x0a05_2200), 24),
         mtu: 1450,
         ipMasq: true,
       }),
@@ -36,10 +36,10 @@ describe('the subnet file', () => {
   it('has the IPv6 pair behind the other', () =>
     expect(
       renderSubnetEnv({
-        network: net4(toIp4(0x0a05_0000), 16),
-        subnet: net4(toIp4(0x0a05_2200), 24),
-        ipv6Network: net6(toIp6(0xfc00n << 112n), 48),
-        ipv6Subnet: net6(toIp6((0xfc00n << 112n) | (3n << 64n)), 64),
+        network: toNet4(toIp4(0x0a05_0000), 16),
+        subnet: toNet4(toIp4(0x0a05_2200), 24),
+        ipv6Network: toNet6(toIp6(0xfc00n << 112n), 48),
+        ipv6Subnet: toNet6(toIp6((0xfc00n << 112n) | (3n << 64n)), 64),
         mtu: 1430,
         ipMasq: false,
       }).split('\n'),
@@ -97,7 +97,7 @@ describe('the previous subnet', () => {
 
 describe('variables', () => {
   it('have quotes and escapes undone', () =>
-    expect([...parseVariables('A="x\\n\\"y"\nB=\'a\\n\'\nC=a#b\nD=#x\nE=a #b')]).toEqual([
+    expect([...parseEnvFile('A="x\\n\\"y"\nB=\'a\\n\'\nC=a#b\nD=#x\nE=a #b')]).toEqual([
       ['A', 'x\n"y'],
       ['B', 'a\\n'],
       ['C', 'a#b'],

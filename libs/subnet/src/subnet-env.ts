@@ -33,9 +33,9 @@ export type SubnetEnv = {
 export function renderSubnetEnv({ network, subnet, ipv6Network, ipv6Subnet, mtu, ipMasq }: SubnetEnv): string {
   const lines = [
     ...(network === undefined ? [] : [`FLANNEL_NETWORK=${formatNet4(network)}`]),
-    ...(subnet === undefined ? [] : [`FLANNEL_SUBNET=${gateway4(subnet)}/${subnet.length}`]),
+    ...(subnet === undefined ? [] : [`FLANNEL_SUBNET=${gatewayIp4(subnet)}/${subnet.length}`]),
     ...(ipv6Network === undefined ? [] : [`FLANNEL_IPV6_NETWORK=${formatNet6(ipv6Network)}`]),
-    ...(ipv6Subnet === undefined ? [] : [`FLANNEL_IPV6_SUBNET=${gateway6(ipv6Subnet)}/${ipv6Subnet.length}`]),
+    ...(ipv6Subnet === undefined ? [] : [`FLANNEL_IPV6_SUBNET=${gatewayIp6(ipv6Subnet)}/${ipv6Subnet.length}`]),
     `FLANNEL_MTU=${mtu}`,
     `FLANNEL_IPMASQ=${ipMasq}`,
   ]
@@ -43,16 +43,16 @@ export function renderSubnetEnv({ network, subnet, ipv6Network, ipv6Subnet, mtu,
 }
 
 /** The first host address of a subnet, which the bridge of the containers holds. */
-export const gateway4 = ({ ip }: Net4): string => formatIp4(toIp4(ip + 1))
+export const gatewayIp4 = ({ ip }: Net4): string => formatIp4(toIp4(ip + 1))
 
 /** The first host address of a subnet, which the bridge of the containers holds. */
-export const gateway6 = ({ ip }: Net6): string => formatIp6(toIp6(ip + 1n))
+export const gatewayIp6 = ({ ip }: Net6): string => formatIp6(toIp6(ip + 1n))
 
 /**
  * Parses an environment file. It accepts comments, `export`, `NAME: value` and quotes, and skips other lines. The last
  * duplicate wins, and nothing is expanded.
  */
-export function parseVariables(text: string): ReadonlyMap<string, string> {
+export function parseEnvFile(text: string): ReadonlyMap<string, string> {
   const variables = new Map<string, string>()
   for (const line of text.split(/\r?\n/)) {
     const parts = /^\s*(?:export\s+)?([A-Za-z_][\w.]*)\s*(?:=|:\s)(.*)$/.exec(line)
@@ -79,7 +79,7 @@ export type SubnetEnvProblem = { readonly variable: string; readonly message: st
  * @returns a problem for text that is no subnet, and for several subnets separated by commas
  */
 export function previousSubnet(text: string): Result<Subnet | undefined, SubnetEnvProblem> {
-  const variables = parseVariables(text)
+  const variables = parseEnvFile(text)
   const v4 = readNet(variables, 'FLANNEL_SUBNET', parseNet4)
   if (!v4.ok) return v4
   const v6 = readNet(variables, 'FLANNEL_IPV6_SUBNET', parseNet6)
@@ -93,7 +93,7 @@ export function previousSubnet(text: string): Result<Subnet | undefined, SubnetE
  * @returns a problem if it has no subnet or an invalid value
  */
 export function parseSubnetEnv(text: string): Result<SubnetEnv, SubnetEnvProblem> {
-  const variables = parseVariables(text)
+  const variables = parseEnvFile(text)
   const network = readNet(variables, 'FLANNEL_NETWORK', parseNet4)
   if (!network.ok) return network
   const ipv6Network = readNet(variables, 'FLANNEL_IPV6_NETWORK', parseNet6)

@@ -3,7 +3,7 @@
  */
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
-import { accountProblemOf } from './service/accounts.ts'
+import { createAccountCheck } from './service/accounts.ts'
 import { checkSupport } from './supported-options.ts'
 
 export const refusedError = (message: string, hint: string): SystemdError =>
@@ -24,7 +24,7 @@ export function checkLoad(name: string, file: LoadableUnit, specifiers: Specifie
     throw refusedError(`enabling ${name}: the unit carries no install information`, 'take out its [Install] section')
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
-  const { refusals, warnings } = checkSupport(name, file.text, accountProblemOf(name, specifiers))
+  const { refusals, warnings } = checkSupport(name, file.text, createAccountCheck(name, specifiers))
   // As with systemd, loading an invalid service succeeds, and its load state reports the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
     throw refusedError(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')

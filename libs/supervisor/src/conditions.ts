@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import type { UnitCondition } from '@cluster/unit-file'
 import { describeCondition } from '@cluster/unit-manager'
-import { isExecutable, orUndefined } from './attempt.ts'
+import { isExecutable, orUndefined } from './best-effort.ts'
 
 /** The first condition that prevents the start, in unit file syntax; undefined if the unit may start. */
 export function unmetCondition(conditions: readonly UnitCondition[]): string | undefined {

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
 import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
-import { readTextOrEmpty } from './attempt.ts'
+import { readTextOrEmpty } from './best-effort.ts'
 import { nameOfId } from './service/accounts.ts'
 
 /** Overrides for `%m` and `%H`, so that several managers on one host can act as different machines. */

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { requireManageableName } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
+import { orUndefined } from './best-effort.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { readUnits } from './read-units.ts'
 import { readSettings } from './settings-file.ts'

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { type JournalEntry, requireManageableName, SystemdError } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { parseJsonWith } from './attempt.ts'
+import { parseJsonWith } from './best-effort.ts'
 
 /** Size at which `current` becomes `previous`: a unit keeps at least this much of its log and at most twice as much. */
 export const journalBytesMax = 1024 * 1024

@@ -22,13 +22,13 @@ import {
   type SystemdErrorCode,
   type UnitManager,
 } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
+import { orUndefined } from './best-effort.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readProcessJournal, supervisorName } from './process-journal.ts'
 import { isAlive } from './service/process-table.ts'
 import { lockHolderOf } from './supervisor-lock.ts'
-import { bootMs } from './unit-run.ts'
+import { bootMs } from './unit-controller.ts'
 import {
   parseAnswer,
   protocolVersion,

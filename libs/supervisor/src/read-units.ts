@@ -12,12 +12,12 @@ import {
   type UnitTreeEntry,
 } from '@cluster/unit-file'
 import { readDefinition, type UnitDefinition } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
-import { accountProblemOf } from './service/accounts.ts'
+import { orUndefined } from './best-effort.ts'
+import { createAccountCheck } from './service/accounts.ts'
 import { checkSupport } from './supported-options.ts'
 
 /** The result of loading a unit file with its drop-ins. */
-export type ReadUnit =
+export type UnitLoadResult =
   | { readonly loadState: 'loaded'; readonly definition: UnitDefinition; readonly description?: string | undefined }
   | { readonly loadState: string; readonly problem: string; readonly definition?: never; readonly description?: never }
 
@@ -26,7 +26,7 @@ export function readUnits(
   folder: string,
   names: readonly string[],
   context: SpecifierContext,
-): ReadonlyMap<string, ReadUnit> {
+): ReadonlyMap<string, UnitLoadResult> {
   const tree = createUnitTree(readFolder(folder))
   const searchPath: UnitSearchPath = {
     directories: [folder],
@@ -43,7 +43,7 @@ export function readUnits(
     return typeof node.content === 'string' ? node.content : decodeBytes(node.content)
   }
 
-  function read(name: string): ReadUnit {
+  function read(name: string): UnitLoadResult {
     const loaded = loadUnit(tree, name, { specifiers: context, searchPath, files })
     if (!loaded.ok) return { loadState: 'bad-setting', problem: loaded.error.message }
     const { evaluation, messages, fragment, dropIns, loadState } = loaded.value
@@ -53,7 +53,7 @@ export function readUnits(
       return { loadState, problem: [why, ...said.map(({ text }) => text)].join(' ') }
     }
     const texts = [fragment, ...dropIns].filter((path) => path !== undefined).map(textAt)
-    const refusals = texts.flatMap((text) => checkSupport(name, text, accountProblemOf(name, context)).refusals)
+    const refusals = texts.flatMap((text) => checkSupport(name, text, createAccountCheck(name, context)).refusals)
     if (refusals.length > 0) return { loadState: 'bad-setting', problem: `${name}: ${refusals.join('; ')}` }
     const { description } = evaluation
     const definition = readDefinition(evaluation, texts[0] ?? '', context)

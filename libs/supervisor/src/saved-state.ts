@@ -7,7 +7,7 @@ import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import * as v from 'valibot'
-import { orUndefined, parseJsonWith, readTextOrEmpty } from './attempt.ts'
+import { orUndefined, parseJsonWith, readTextOrEmpty } from './best-effort.ts'
 import { readProcess } from './service/process-table.ts'
 import { initialServiceState, serviceStateSchema } from './service/service-state.ts'
 

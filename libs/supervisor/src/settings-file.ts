@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { writeFileAtomicSync } from '@cluster/fs'
-import { parseJsonWith, readTextOrEmpty } from './attempt.ts'
+import { parseJsonWith, readTextOrEmpty } from './best-effort.ts'
 import { type SupervisorSettings, settingsSchema } from './wire.ts'
 
 const settingsPath = (directory: string): string => join(directory, 'settings.json')

@@ -2,7 +2,7 @@
 
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
+import { orUndefined } from './best-effort.ts'
 import type { ProcessIdentity } from './service/process-table.ts'
 import { protocolVersion } from './wire.ts'
 

@@ -2,7 +2,7 @@
 import { noRelations, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager'
 
 /** @param definitions of all units; `undefined` for one that does not load */
-export function graphOf(definitions: ReadonlyMap<string, UnitDefinition | undefined>): UnitGraph {
+export function buildUnitGraph(definitions: ReadonlyMap<string, UnitDefinition | undefined>): UnitGraph {
   const pullers = (key: 'wantedBy' | 'requiredBy', name: string): readonly string[] =>
     [...definitions].flatMap(([other, definition]) => (definition?.[key].includes(name) === true ? [other] : []))
   return new Map(

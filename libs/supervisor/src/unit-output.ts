@@ -13,7 +13,7 @@ import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
 import { ensureDirectory } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
+import { orUndefined } from './best-effort.ts'
 import { lineBytesMax } from './process-journal.ts'
 
 export type UnitOutput = {

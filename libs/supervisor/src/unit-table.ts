@@ -20,17 +20,17 @@ import {
   type UnitRuntime,
   unitTypeOf,
 } from '@cluster/unit-manager'
-import { orUndefined } from './attempt.ts'
+import { orUndefined } from './best-effort.ts'
 import { refusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
-import type { ReadUnit } from './read-units.ts'
+import type { UnitLoadResult } from './read-units.ts'
 import { initialSavedState, writeSavedState } from './saved-state.ts'
-import { createServiceRun, type ServiceRun } from './service-run.ts'
-import { createTargetRun } from './target-run.ts'
-import { createTimerRun, type TimerRun } from './timer-run.ts'
-import { graphOf } from './unit-graph.ts'
+import { createServiceController, type ServiceController } from './service-controller.ts'
+import { createTargetController } from './target-controller.ts'
+import { createTimerController, type TimerController } from './timer-controller.ts'
+import { bootMs, type ControllerContext, type UnitController } from './unit-controller.ts'
+import { buildUnitGraph } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
-import { bootMs, type RunContext, type UnitRun } from './unit-run.ts'
 
 export type Unit = {
   readonly name: string
@@ -38,14 +38,14 @@ export type Unit = {
   fileHash?: string | undefined
   fileProblem?: string | undefined
   /** The result of the last reload; undefined before the first one. */
-  read?: ReadUnit
+  read?: UnitLoadResult
   readHash?: string | undefined
   /** The condition or assertion that prevented the last start. */
   unmetCondition?: string | undefined
   leftInactiveMs?: number | undefined
   enteredInactiveMs?: number | undefined
   readonly log: UnitLog
-  readonly run: UnitRun | ServiceRun | TimerRun
+  readonly run: UnitController | ServiceController | TimerController
 }
 
 type Units = ReadonlyMap<string, Unit>
@@ -96,7 +96,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     const known = units.get(name)
     if (known !== undefined) return known
     const unitLog = createUnitLog(directory, name, () => unit.run.details().invocationId, log)
-    const context: RunContext = {
+    const context: ControllerContext = {
       name,
       log: unitLog,
       onChange: (change, isWholeRun) => changed(unit, change, isWholeRun),
@@ -110,13 +110,18 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     return unit
   }
 
-  function createRun(context: RunContext): Unit['run'] {
+  function createRun(context: ControllerContext): Unit['run'] {
     const { name } = context
     switch (unitTypeOf(name)) {
       case 'service':
-        return createServiceRun({ ...options, ...context, onRestart: () => jobs.autoRestart(name), managerLog: log })
+        return createServiceController({
+          ...options,
+          ...context,
+          onRestart: () => jobs.autoRestart(name),
+          managerLog: log,
+        })
       case 'timer':
-        return createTimerRun({
+        return createTimerController({
           ...context,
           startupMs,
           random,
@@ -125,7 +130,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
           startUnit: (unit) => pull(unit, name),
         })
       default:
-        return createTargetRun(context)
+        return createTargetController(context)
     }
   }
 
@@ -189,7 +194,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   }
 
   function updateGraph(): void {
-    graph = graphOf(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
+    graph = buildUnitGraph(new Map([...units].map(([name, { read }]) => [name, read?.definition])))
   }
 
   return { units, jobs, fencer, unitOf, activeStateOf, updateGraph }

@@ -2,7 +2,7 @@
 
 import type { UnitRuntime } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { parseJsonWith } from './attempt.ts'
+import { parseJsonWith } from './best-effort.ts'
 
 /** Manager and supervisor must have the same version. Increment it whenever the messages or their meaning change. */
 export const protocolVersion = 5

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { checkInNetworks } from '../check-in-networks.ts'
 import type { Context } from '../command.ts'
 import { machineFlags } from '../flag-table.ts'
-import { askOrRead } from '../without-daemon.ts'
+import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ subnet: v.string(), hops: v.array(v.unknown()) })
 
@@ -27,10 +27,10 @@ export const check: Command<Context> = defineCommand({
       return 2
     }
     const route = { path: `/v1/check?peer=${encodeURIComponent(peer)}`, shape }
-    const answer = await askOrRead(context, invocation, route, async (networks) => {
-      const { checkPackets, readOverlay } = await import('@cluster/flannel')
+    const answer = await queryDaemonOrStore(context, invocation, route, async (networks) => {
+      const { checkPeerAndDrops, readOverlay } = await import('@cluster/flannel')
       return checkInNetworks(networks, async (one) =>
-        checkPackets(await readOverlay(one, signal), peer, one.kernel, signal),
+        checkPeerAndDrops(await readOverlay(one, signal), peer, one.kernel, signal),
       )
     })
     printTable(io, flags.output, {

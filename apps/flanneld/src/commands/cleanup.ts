@@ -9,7 +9,7 @@ import type { Context } from '../command.ts'
 import { connectStore } from '../connect-store.ts'
 import { FlanneldError } from '../errors.ts'
 import { openMachineKernel } from '../machine-kernel.ts'
-import { apiMemoryOf, subnetFileOf } from '../subnet-file.ts'
+import { apiVersionFileOf, subnetFileOf } from '../subnet-file.ts'
 
 export const cleanup: Command<Context> = defineCommand({
   usage: '[--release-lease --public-ip IP]',
@@ -37,7 +37,7 @@ export const cleanup: Command<Context> = defineCommand({
         hint: 'stop it first: systemctl stop flanneld',
       })
     }
-    const memory = apiMemoryOf(networks)
+    const memory = apiVersionFileOf(networks)
     await using kv = await connectStore(store, silentLogger, memory)
     const reports = []
     for (const network of networks) {

@@ -10,7 +10,7 @@ import {
 import type { Context } from '../command.ts'
 
 /** Takes the command line as an argument, because that command line lists this command. */
-export const completionOf = (line: CommandLine<Context>): Command<Context> =>
+export const completionCommand = (line: CommandLine<Context>): Command<Context> =>
   defineCommand({
     usage: 'bash|zsh|fish',
     description: 'Completes commands and flags.',

@@ -16,8 +16,8 @@ import {
 } from '@cluster/cli'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
+  parseEnvFile,
   parseSubnetEnv,
-  parseVariables,
   podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
@@ -61,9 +61,9 @@ export const dockerOptions: Command<Context> = defineCommand({
     const text = await readSubnetFile(file)
     if (text === undefined && (context.io.env['FLANNEL_SUBNET'] ?? '') === '') throw missing(file)
     const options = { individual: flags.i, combined: flags.c, withoutIpMasq: flags.m, combinedKey: flags.k }
-    const rendered = renderDockerOptions(text === undefined ? undefined : parseVariables(text), options, context.io.env)
+    const rendered = renderDockerOptions(text === undefined ? undefined : parseEnvFile(text), options, context.io.env)
     if (!rendered.ok) throw invalid(file, rendered.error)
-    const json = (): unknown => Object.fromEntries(parseVariables(rendered.value))
+    const json = (): unknown => Object.fromEntries(parseEnvFile(rendered.value))
     await give(context, flags, rendered.value, json)
     return 0
   },

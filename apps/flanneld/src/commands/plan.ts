@@ -4,7 +4,7 @@ import { type Command, defineCommand, outputFlag, printJson } from '@cluster/cli
 import * as v from 'valibot'
 import type { Context } from '../command.ts'
 import { machineFlags } from '../flag-table.ts'
-import { askOrRead } from '../without-daemon.ts'
+import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ networks: v.array(v.object({ lines: v.array(v.string()), notes: v.array(v.string()) })) })
 
@@ -21,7 +21,7 @@ export const plan: Command<Context> = defineCommand({
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
-    const answer = await askOrRead(context, invocation, { path: '/v1/plan', shape }, async (networks) => {
+    const answer = await queryDaemonOrStore(context, invocation, { path: '/v1/plan', shape }, async (networks) => {
       const { planStart } = await import('@cluster/flannel')
       return { networks: await Promise.all(networks.map((network) => planStart(network, signal))) }
     })

@@ -7,7 +7,7 @@ import type { Context } from '../command.ts'
 import { machineFlags } from '../flag-table.ts'
 import { goDuration } from '../flannel-messages.ts'
 import { version } from '../version.ts'
-import { askOrRead } from '../without-daemon.ts'
+import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ networks: v.array(v.object({ phase: v.string(), peers: v.array(v.unknown()) })) })
 
@@ -24,7 +24,7 @@ export const status: Command<Context> = defineCommand({
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
-    const answer = await askOrRead(context, invocation, { path: '/v1/status', shape }, async (networks) => {
+    const answer = await queryDaemonOrStore(context, invocation, { path: '/v1/status', shape }, async (networks) => {
       const { readStatus } = await import('@cluster/flannel')
       return { version, networks: await Promise.all(networks.map((network) => readStatus(network, signal))) }
     })

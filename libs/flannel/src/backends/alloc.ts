@@ -3,7 +3,7 @@ import { emptyState } from '@cluster/linux-net/state'
 import type { Backend } from './backend.ts'
 
 /** The alloc backend. */
-export function createAlloc(): Backend {
+export function createAllocBackend(): Backend {
   return {
     type: 'alloc',
     leaseType: '',

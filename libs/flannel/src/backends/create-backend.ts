@@ -2,11 +2,11 @@
 import { backendOptions, type NetworkConfig } from '@cluster/subnet'
 import { match } from 'ts-pattern'
 import { FlannelError } from '../errors.ts'
-import { createAlloc } from './alloc.ts'
+import { createAllocBackend } from './alloc.ts'
 import type { Backend } from './backend.ts'
-import { createHostGw } from './host-gw.ts'
-import { createUdp } from './udp.ts'
-import { createVxlan } from './vxlan.ts'
+import { createHostGwBackend } from './host-gw.ts'
+import { createUdpBackend } from './udp.ts'
+import { createVxlanBackend } from './vxlan.ts'
 
 /**
  * The backend of this configuration.
@@ -18,9 +18,9 @@ export function createBackend(config: NetworkConfig): Backend {
   if (!options.ok)
     throw new FlannelError('flannel/unknown-backend', options.error.message, { hint: options.error.hint })
   return match(options.value)
-    .with({ type: 'vxlan' }, createVxlan)
-    .with({ type: 'host-gw' }, createHostGw)
-    .with({ type: 'udp' }, createUdp)
-    .with({ type: 'alloc' }, createAlloc)
+    .with({ type: 'vxlan' }, createVxlanBackend)
+    .with({ type: 'host-gw' }, createHostGwBackend)
+    .with({ type: 'udp' }, createUdpBackend)
+    .with({ type: 'alloc' }, createAllocBackend)
     .exhaustive()
 }

@@ -6,7 +6,7 @@ import { emptyState } from '@cluster/linux-net/state'
 import type { Backend } from './backend.ts'
 
 /** The host-gw backend. */
-export function createHostGw(): Backend {
+export function createHostGwBackend(): Backend {
   return {
     type: 'host-gw',
     leaseType: 'host-gw',

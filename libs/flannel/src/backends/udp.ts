@@ -7,7 +7,7 @@ import type { Backend } from './backend.ts'
 const overheadBytes = 28
 
 /** The udp backend. The tunnel holds the peer table; the kernel has one route for the whole network. */
-export function createUdp({ port }: UdpOptions): Backend {
+export function createUdpBackend({ port }: UdpOptions): Backend {
   const mtu = (linkMtu: number): number => linkMtu - overheadBytes
   return {
     type: 'udp',

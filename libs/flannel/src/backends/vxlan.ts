@@ -14,7 +14,7 @@ const overheadBytes = 50
 const kernelPort = 8472
 
 /** The vxlan backend. With `DirectRouting`, peers on the same link get plain routes. */
-export function createVxlan(options: VxlanOptions): Backend {
+export function createVxlanBackend(options: VxlanOptions): Backend {
   const { vni, gbp, learning, directRouting } = options
   const port = options.port === 0 ? kernelPort : options.port
   const device = `flannel.${vni}`

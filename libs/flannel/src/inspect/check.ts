@@ -1,9 +1,9 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 import type { Kernel, Route } from '@cluster/linux-net/state'
-import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
+import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
-import { desiredOf, filterDifferences, type Overlay } from './overlay.ts'
+import { desiredStateOf, filterDifferences, type Overlay } from './overlay.ts'
 
 const hopChecks = {
   lease: (_: Overlay, { lease }: AcceptedPeer): Finding => fine(`${lease.subnetText} belongs to ${lease.publicIpText}`),
@@ -53,7 +53,7 @@ const comesBack = 'a running flanneld restores this within ten seconds; check th
  * arrives in that second.
  * @throws FlannelError `flannel/unknown-peer`, or an error of the kernel port
  */
-export async function checkPackets(
+export async function checkPeerAndDrops(
   overlay: Overlay,
   peer: string,
   kernel: Pick<Kernel, 'watchDrops'>,
@@ -88,8 +88,8 @@ function findPeer(decisions: readonly PeerDecision[], text: string): PeerDecisio
     if (lease.subnetText === text || lease.publicIpText === text || lease.key === text) return true
     const { v4 } = lease.subnet
     if (v4 === undefined) return false
-    if (ip !== undefined) return contains4(v4, ip)
-    return net !== undefined && net.length >= v4.length && contains4(v4, net.ip)
+    if (ip !== undefined) return net4Contains(v4, ip)
+    return net !== undefined && net.length >= v4.length && net4Contains(v4, net.ip)
   }
   const found = decisions.find(matches)
   if (found !== undefined) return found
@@ -120,7 +120,7 @@ function checkLink({ local, observed }: Overlay, { peer }: AcceptedPeer): Findin
 
 function checkRoute(overlay: Overlay, { lease, peer }: AcceptedPeer): Finding {
   const net = lease.subnet.v4
-  const wanted = desiredOf(overlay).routes.find((route) => covers(route, peer.subnet))
+  const wanted = desiredStateOf(overlay).routes.find((route) => covers(route, peer.subnet))
   const way = overlay.observed.routes.filter((route) => covers(route, peer.subnet)).sort(longestFirst)[0]
   if (wanted === undefined || net === undefined) return skipped('no route is needed')
   if (way === undefined) return broken(`no route to ${peer.subnet}; expected ${routeText(wanted)}`, comesBack)
@@ -132,7 +132,7 @@ function checkRoute(overlay: Overlay, { lease, peer }: AcceptedPeer): Finding {
   if (!isWanted) return broken(`${routeText(way)}; expected ${routeText(wanted)}`, comesBack)
   const longer = overlay.observed.routes.find((route) => {
     const inner = parseNet4(route.destination)
-    return inner !== undefined && inner.length > net.length && contains4(net, inner.ip)
+    return inner !== undefined && inner.length > net.length && net4Contains(net, inner.ip)
   })
   if (longer === undefined) return fine(routeText(way))
   const text = routeText(longer)
@@ -205,7 +205,7 @@ function checkArrival({ local, drops }: Overlay): Finding {
 function covers(route: Route, subnet: string): boolean {
   const outer = parseNet4(route.destination)
   const inner = parseNet4(subnet)
-  return outer !== undefined && inner !== undefined && outer.length <= inner.length && contains4(outer, inner.ip)
+  return outer !== undefined && inner !== undefined && outer.length <= inner.length && net4Contains(outer, inner.ip)
 }
 
 const longestFirst = (one: Route, other: Route): number =>

@@ -9,11 +9,11 @@ import {
   type NetworkState,
   type OwnedDevice,
   type Ownership,
-  removal,
+  planRemoval,
   routeProtocol,
 } from '@cluster/linux-net/state'
-import { contains4, defaultNetworkPrefix, formatNet4, parseIp4, parseNet4 } from '@cluster/subnet'
-import { readConfig } from '../await-start.ts'
+import { defaultNetworkPrefix, formatNet4, net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
+import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace, deviceAliasOf, type Keyspace } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
@@ -54,7 +54,7 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
 
   const bare: Ownership = { devices: [], networks, routeProtocol, mark: deviceAliasOf(keyspace) }
   const ownership: Ownership = { ...bare, devices: ourDevices(await kernel.observe(bare, signal), bare) }
-  const planned = removal(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
+  const planned = planRemoval(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
   const filters: string[] = []
   for (const network of networks) {
     const { mode, lines } = await kernel.filter.observe(network, signal)
@@ -79,7 +79,7 @@ function ourDevices({ links, addresses }: NetworkState, { mark, networks }: Owne
   const nets = networks.flatMap((network) => parseNet4(network) ?? [])
   const isInside = (address: string): boolean => {
     const net = parseNet4(address)
-    return net !== undefined && nets.some((outer) => contains4(outer, net.ip))
+    return net !== undefined && nets.some((outer) => net4Contains(outer, net.ip))
   }
   const isOriginal = (name: string): boolean =>
     /^flannel\.\d+$/.test(name) && addresses.some(({ device, address }) => device === name && isInside(address))
@@ -91,7 +91,7 @@ function ourDevices({ links, addresses }: NetworkState, { mark, networks }: Owne
 /** The network from the store's configuration; `undefined` if the store is unreachable or has none. */
 async function networkInStore({ kv }: CleanupOptions, keyspace: Keyspace, signal?: AbortSignal) {
   try {
-    const finding = readConfig((await kv.get(keyspace.config, signal))?.value)
+    const finding = parseStoredConfig((await kv.get(keyspace.config, signal))?.value)
     return finding.kind === 'config' ? finding.config.network : undefined
   } catch (error) {
     if (isKvError(error) && signal?.aborted !== true) return undefined

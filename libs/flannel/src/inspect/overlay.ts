@@ -12,7 +12,7 @@ import {
   type Ownership,
   type PacketDrops,
 } from '@cluster/linux-net/state'
-import { refusalText } from '../kernel/kernel-reconciler.ts'
+import { describeRefusal } from '../kernel/kernel-reconciler.ts'
 import { type LocalContext, type PeerDecision, peersOf } from '../peers/evaluate-lease.ts'
 
 export type Overlay = {
@@ -27,7 +27,7 @@ export type Overlay = {
 }
 
 /** The desired kernel state. */
-export const desiredOf = ({ local, decisions }: Pick<Overlay, 'local' | 'decisions'>): NetworkState =>
+export const desiredStateOf = ({ local, decisions }: Pick<Overlay, 'local' | 'decisions'>): NetworkState =>
   local.backend.desired(local, peersOf(decisions))
 
 /** The difference between the desired and the observed kernel state, as readable lines. */
@@ -40,13 +40,13 @@ export type Plan = {
 
 /** The changes that a daemon would make to the kernel now. */
 export function planOf(overlay: Overlay): Plan {
-  const { commands, refusals } = diff(desiredOf(overlay), overlay.observed, overlay.ownership)
+  const { commands, refusals } = diff(desiredStateOf(overlay), overlay.observed, overlay.ownership)
   const notes = overlay.decisions
     .filter((decision) => decision.kind !== 'peer')
     .map(({ lease, reason }) => `${lease.subnetText} of ${lease.publicIpText}: ${reason}`)
   return {
     lines: [...commands.map(commandText), ...filterDifferences(overlay.filter)],
-    notes: [...refusals.map((refusal) => refusalText(refusal).join(': ')), ...notes],
+    notes: [...refusals.map((refusal) => describeRefusal(refusal).join(': ')), ...notes],
   }
 }
 

@@ -2,13 +2,13 @@
 
 import type { Random } from '@cluster/prelude'
 import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, unsetIp4 } from '@cluster/subnet'
-import { checkExternal } from '../await-start.ts'
+import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
-import { listingOf } from '../leases/acquire-lease.ts'
-import { networkProblem } from '../peers/evaluate-lease.ts'
+import { leaseListingOf } from '../leases/acquire-lease.ts'
+import { findNetworkOverlap } from '../peers/evaluate-lease.ts'
 import { type Overlay, type Plan, planOf } from './overlay.ts'
-import { configIn, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
-import { overlayWith } from './read-overlay.ts'
+import { type NetworkSnapshot, type ReadOverlayOptions, readNetwork, requireConfig } from './read-network.ts'
+import { observeOverlay } from './read-overlay.ts'
 
 /**
  * Like `planOf`, but also works without a lease; the notes then name the subnet that it would request. Changes nothing.
@@ -20,15 +20,15 @@ export async function planStart(
   signal: AbortSignal,
 ): Promise<Plan> {
   const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
-  const external = checkExternal(found)
-  const unusable = createBackend(configIn(reading)).problemWith?.(external)
+  const external = validateInterface(found)
+  const unusable = createBackend(requireConfig(reading)).problemWith?.(external)
   if (unusable !== undefined) return { lines: [], notes: [failure(unusable)] }
   const request = requestOf(reading, external.publicIp, options.random)
   if (request.kind === 'refused') return { lines: [], notes: [failure({ message: request.text })] }
   const { own, ownKey, notes } = request
   // As in a real start, an existing device keeps its MAC address, whatever the lease says.
-  const overlay = await overlayWith(options, reading, { external, own, ownKey }, signal)
-  const problem = networkProblem(overlay.observed, overlay.local, options.storeAddresses?.() ?? [])
+  const overlay = await observeOverlay(options, reading, { external, own, ownKey }, signal)
+  const problem = findNetworkOverlap(overlay.observed, overlay.local, options.storeAddresses?.() ?? [])
   if (problem !== undefined) return { lines: [], notes: [failure(problem)] }
   const plan = planOf(overlay)
   return { lines: plan.lines, notes: [...notes, ...tunnelNotes(overlay), ...plan.notes] }
@@ -38,14 +38,14 @@ const failure = ({ message, hint }: { readonly message: string; readonly hint?: 
   `a start would fail: ${message}${hint === undefined ? '' : ` (${hint})`}`
 
 /** The subnet that a start would request first, with explanatory notes. */
-function requestOf(reading: NetworkReading, publicIpText: string, random: Random) {
+function requestOf(reading: NetworkSnapshot, publicIpText: string, random: Random) {
   const { entries, keyspace, previous } = reading
   const applicant = {
-    config: configIn(reading),
+    config: requireConfig(reading),
     publicIp: parseIp4(publicIpText) ?? unsetIp4,
     previous: previous.subnet,
   }
-  const { deletions, outcome } = planAllocation(applicant, listingOf(entries, keyspace), random)
+  const { deletions, outcome } = planAllocation(applicant, leaseListingOf(entries, keyspace), random)
   if (outcome.kind === 'out-of-subnets' || outcome.kind === 'taken') {
     return { kind: 'refused', text: outcome.reason } as const
   }

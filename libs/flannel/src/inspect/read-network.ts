@@ -2,10 +2,10 @@
 
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix, type NetworkConfig, parseIp4 } from '@cluster/subnet'
-import { readConfig } from '../await-start.ts'
+import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import { createKeyspace } from '../leases/keyspace.ts'
-import { createLeaseCache, type KnownLease } from '../leases/known-lease.ts'
+import { type CachedLease, createLeaseCache } from '../leases/lease-cache.ts'
 import type { FlannelOptions } from '../options.ts'
 import { readPreviousRun } from '../previous-run.ts'
 import { createMemorySubnetFile } from '../subnet-file.ts'
@@ -20,7 +20,7 @@ export type ReadOverlayOptions = Pick<
 >
 
 /** One network's keys at one revision, and the previous run's subnet file. */
-export type NetworkReading = Awaited<ReturnType<typeof readNetwork>>
+export type NetworkSnapshot = Awaited<ReturnType<typeof readNetwork>>
 
 /** @throws KvError when the store does not answer; FlannelError `flannel/subnet-file` */
 export async function readNetwork(options: ReadOverlayOptions, signal: AbortSignal) {
@@ -31,14 +31,14 @@ export async function readNetwork(options: ReadOverlayOptions, signal: AbortSign
     readPreviousRun(subnetFile, signal),
   ])
   const atMs = (options.clock ?? systemClock).monotonicMs()
-  const book = createLeaseCache(keyspace.subnets)
-  book.read(new Map(entries.map((entry) => [entry.key, entry])), atMs)
-  const finding = readConfig(entries.find(({ key }) => key === keyspace.config)?.value)
-  return { keyspace, entries, book, finding, previous, atMs }
+  const leaseCache = createLeaseCache(keyspace.subnets)
+  leaseCache.read(new Map(entries.map((entry) => [entry.key, entry])), atMs)
+  const finding = parseStoredConfig(entries.find(({ key }) => key === keyspace.config)?.value)
+  return { keyspace, entries, leaseCache, finding, previous, atMs }
 }
 
 /** The network configuration. @throws FlannelError `flannel/not-running` if there is none */
-export function configIn({ finding, keyspace }: NetworkReading): NetworkConfig {
+export function requireConfig({ finding, keyspace }: NetworkSnapshot): NetworkConfig {
   if (finding.kind === 'config') return finding.config
   throw new FlannelError('flannel/not-running', `there is no network configuration: ${finding.problem}`, {
     hint: `write ${keyspace.config}`,
@@ -46,7 +46,7 @@ export function configIn({ finding, keyspace }: NetworkReading): NetworkConfig {
 }
 
 /** The lease of the machine with this public address. */
-export function leaseOf({ book }: NetworkReading, publicIpText: string): KnownLease | undefined {
+export function findLeaseByPublicIp({ leaseCache }: NetworkSnapshot, publicIpText: string): CachedLease | undefined {
   const publicIp = parseIp4(publicIpText)
-  return [...book.leases.values()].find(({ attributes }) => attributes.publicIp === publicIp)
+  return [...leaseCache.leases.values()].find(({ attributes }) => attributes.publicIp === publicIp)
 }

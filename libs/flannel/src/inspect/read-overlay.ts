@@ -2,17 +2,23 @@
 
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
-import { checkExternal } from '../await-start.ts'
+import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { formerDevicesIn, ownershipOf } from '../membership.ts'
+import { ownershipOf, staleDevicesIn } from '../membership.ts'
 import { evaluateLease, type LocalContext, topologyOf } from '../peers/evaluate-lease.ts'
 import { resolveConflicts } from '../peers/resolve-conflicts.ts'
-import { followsOriginal, formerNetworksOf } from '../previous-run.ts'
+import { formerNetworksOf, shouldAdoptRoutes } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
 import type { Overlay } from './overlay.ts'
-import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
+import {
+  findLeaseByPublicIp,
+  type NetworkSnapshot,
+  type ReadOverlayOptions,
+  readNetwork,
+  requireConfig,
+} from './read-network.ts'
 
 /**
  * Reads the overlay for `planOf` and `checkPeer`. Changes nothing.
@@ -21,17 +27,22 @@ import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNe
  */
 export async function readOverlay(options: ReadOverlayOptions, signal: AbortSignal): Promise<Overlay> {
   const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
-  const external = checkExternal(found)
+  const external = validateInterface(found)
   // Report a missing configuration before a missing lease.
-  configIn(reading)
-  const lease = leaseOf(reading, external.publicIp)
+  requireConfig(reading)
+  const lease = findLeaseByPublicIp(reading, external.publicIp)
   const own = lease?.subnet.v4
   if (lease === undefined || own === undefined) {
     throw new FlannelError('flannel/not-running', `no lease belongs to ${external.publicIp}`, {
       hint: 'start flanneld on this machine, or name its public address with --public-ip',
     })
   }
-  return overlayWith(options, reading, { external, own, ownKey: lease.key, data: lease.attributes.backendData }, signal)
+  return observeOverlay(
+    options,
+    reading,
+    { external, own, ownKey: lease.key, data: lease.attributes.backendData },
+    signal,
+  )
 }
 
 /** This machine's external interface and its actual or proposed subnet. */
@@ -47,15 +58,15 @@ export type LocalSubnet = {
  * Observes the kernel and builds the `Overlay` for the given local subnet.
  * @throws as `readOverlay`
  */
-export async function overlayWith(
+export async function observeOverlay(
   { kernel, config: given, storeAddresses }: Pick<ReadOverlayOptions, 'kernel' | 'config' | 'storeAddresses'>,
-  reading: NetworkReading,
+  reading: NetworkSnapshot,
   { external, own, ownKey, data }: LocalSubnet,
   signal: AbortSignal,
 ): Promise<Overlay> {
-  const { keyspace, book, previous } = reading
+  const { keyspace, leaseCache, previous } = reading
   const { masquerade, forward } = withDefaults(given)
-  const config = configIn(reading)
+  const config = requireConfig(reading)
   const backend = createBackend(config)
   const { network } = config
   const networkText = formatNet4(network)
@@ -65,9 +76,9 @@ export async function overlayWith(
   const hasOwnAddress = (name: string): boolean =>
     observed.addresses.some(({ device, address }) => device === name && address.startsWith(`${formatIp4(own.ip)}/`))
   const tun = observed.links.find(({ name, kind }) => kind === 'tun' && hasOwnAddress(name))
-  const takesOver = await followsOriginal({ kernel, keyspace, previous, network: networkText }, observed, signal)
+  const takesOver = await shouldAdoptRoutes({ kernel, keyspace, previous, network: networkText }, observed, signal)
   const tunDevice = backend.udpPort === undefined ? undefined : tun?.name
-  const formerDevices = formerDevicesIn(observed, keyspace, backend)
+  const formerDevices = staleDevicesIn(observed, keyspace, backend)
   const ownership = ownershipOf({ ...basis, formerDevices, takesOver }, external, tunDevice)
   const filter = await kernel.filter.observe(networkText, signal)
 
@@ -78,7 +89,9 @@ export async function overlayWith(
   const mac = typeof published === 'string' ? published.toLowerCase() : existing
   const local: LocalContext = { backend, network, ownKey, own, external, device, mac, devices }
   const topology = topologyOf(observed, local, storeAddresses?.() ?? [])
-  const decisions = [...book.leases.values()].flatMap((candidate) => evaluateLease(candidate, local, topology) ?? [])
+  const decisions = [...leaseCache.leases.values()].flatMap(
+    (candidate) => evaluateLease(candidate, local, topology) ?? [],
+  )
   const wanted = { network: networkText, subnet: formatNet4(own), masquerade, forward }
   return { local, decisions: resolveConflicts(decisions), ownership, observed, filter: { wanted, observed: filter } }
 }

@@ -2,14 +2,20 @@
 
 import { excerpt, isClusterError } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
-import { checkExternal } from '../await-start.ts'
+import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import type { ExternalInterface } from '../external.ts'
-import { expiresInSeconds } from '../leases/known-lease.ts'
+import { expiresInSeconds } from '../leases/lease-cache.ts'
 import { planOf } from './overlay.ts'
-import { configIn, leaseOf, type NetworkReading, type ReadOverlayOptions, readNetwork } from './read-network.ts'
-import { overlayWith } from './read-overlay.ts'
-import { externalFields, invalidKeyProblems, peerStatus } from './service-status.ts'
+import {
+  findLeaseByPublicIp,
+  type NetworkSnapshot,
+  type ReadOverlayOptions,
+  readNetwork,
+  requireConfig,
+} from './read-network.ts'
+import { observeOverlay } from './read-overlay.ts'
+import { interfaceStatusOf, invalidKeyProblems, peerStatus } from './service-status.ts'
 import type { FlannelStatus } from './status.ts'
 
 /**
@@ -19,7 +25,7 @@ import type { FlannelStatus } from './status.ts'
  */
 export async function readStatus(options: ReadOverlayOptions, signal: AbortSignal): Promise<FlannelStatus> {
   const [reading, link] = await Promise.all([readNetwork(options, signal), findLink(options, signal)])
-  const { book, finding, keyspace } = reading
+  const { leaseCache, finding, keyspace } = reading
   const known =
     finding.kind === 'config' && link.external !== undefined
       ? await machineFields(options, reading, link.external, signal)
@@ -39,7 +45,7 @@ export async function readStatus(options: ReadOverlayOptions, signal: AbortSigna
       ...link.problems,
       ...(finding.kind === 'config' ? [] : [`${keyspace.config}: ${finding.problem}`]),
       ...known.problems,
-      ...invalidKeyProblems(book),
+      ...invalidKeyProblems(leaseCache),
     ],
   }
 }
@@ -49,7 +55,7 @@ type Found = { readonly external?: ExternalInterface; readonly problems: readonl
 /** A missing external interface is reported as a problem in the status, not thrown. */
 async function findLink({ findExternal }: ReadOverlayOptions, signal: AbortSignal): Promise<Found> {
   try {
-    return { external: checkExternal(await findExternal(signal)), problems: [] }
+    return { external: validateInterface(await findExternal(signal)), problems: [] }
   } catch (error) {
     if (!isClusterError(error)) throw error
     return { problems: [error.message] }
@@ -58,18 +64,18 @@ async function findLink({ findExternal }: ReadOverlayOptions, signal: AbortSigna
 
 async function machineFields(
   options: ReadOverlayOptions,
-  reading: NetworkReading,
+  reading: NetworkSnapshot,
   external: ExternalInterface,
   signal: AbortSignal,
 ): Promise<Partial<FlannelStatus> & Pick<FlannelStatus, 'problems'>> {
   const { keyspace, atMs } = reading
   const { publicIp } = external
-  const link = externalFields(external, createBackend(configIn(reading)))
-  const lease = leaseOf(reading, publicIp)
+  const link = interfaceStatusOf(external, createBackend(requireConfig(reading)))
+  const lease = findLeaseByPublicIp(reading, publicIp)
   const own = lease?.subnet.v4
   if (lease === undefined || own === undefined) return { ...link, problems: [`no lease belongs to ${publicIp}`] }
   const data = lease.attributes.backendData
-  const overlay = await overlayWith(options, reading, { external, own, ownKey: lease.key, data }, signal)
+  const overlay = await observeOverlay(options, reading, { external, own, ownKey: lease.key, data }, signal)
   const changes = planOf(overlay).lines.length
   const present = overlay.observed.links.find(({ name }) => name === overlay.local.device)
   return {

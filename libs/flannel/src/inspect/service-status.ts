@@ -3,25 +3,25 @@
 import { formatNet4 } from '@cluster/subnet'
 import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'
-import type { Joined } from '../join-network.ts'
-import { expiresInSeconds, type InvalidKey, type LeaseCache } from '../leases/known-lease.ts'
+import type { JoinResult } from '../join-network.ts'
+import type { LeaseService } from '../lease-service.ts'
+import { expiresInSeconds, type InvalidKey, type LeaseCache } from '../leases/lease-cache.ts'
 import type { NetworkView } from '../leases/network-view.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
-import type { Service } from '../serve-lease.ts'
 import type { FlannelPhase, FlannelStatus, PeerStatus } from './status.ts'
 
 type Held = {
   readonly phase: FlannelPhase
   readonly name: string | undefined
   readonly view: NetworkView
-  readonly service: Service | undefined
-  readonly joined: Joined | undefined
+  readonly service: LeaseService | undefined
+  readonly joined: JoinResult | undefined
   readonly isConfigStale: boolean
   readonly nowMs: number
 }
 
 /** The status as commands and health checks see it. */
-export function statusOf({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
+export function serviceStatusOf({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
   const secondsSince = (ms: number | undefined) => (ms === undefined ? undefined : seconds(nowMs - ms))
   const unreachableSeconds = secondsSince(view.unreachableSinceMs())
   const { reconciler, rules, holder } = service ?? {}
@@ -41,7 +41,7 @@ export function statusOf({ phase, name, view, service, joined, isConfigStale, no
     peers: service?.peers.decisions().map((decision) => peerStatus(decision, nowMs)) ?? [],
     problems: [
       ...(rules?.problem() === undefined ? [] : [`filter rules: ${rules.problem()}`]),
-      ...invalidKeyProblems(view.book),
+      ...invalidKeyProblems(view.leaseCache),
       ...(isConfigStale ? ['the network configuration has changed: restart flanneld to use it'] : []),
       ...(holder?.isContested() === true ? [contestedLease] : []),
     ],
@@ -62,13 +62,13 @@ export function invalidKeyProblems({ junk }: Pick<LeaseCache, 'junk'>): readonly
   )
 }
 
-function serviceFields({ holder, tunnel, local }: Service, nowMs: number): Partial<FlannelStatus> {
+function serviceFields({ holder, tunnel, local }: LeaseService, nowMs: number): Partial<FlannelStatus> {
   const lease = holder.lease()
   const { device, external, backend } = local()
   const renewsInSeconds = holder.renewsInSeconds()
   return {
     device,
-    ...externalFields(external, backend),
+    ...interfaceStatusOf(external, backend),
     lease: {
       subnet: lease.subnet.v4 === undefined ? '' : formatNet4(lease.subnet.v4),
       key: lease.key,
@@ -80,7 +80,7 @@ function serviceFields({ holder, tunnel, local }: Service, nowMs: number): Parti
 }
 
 /** The fields of the status that follow from the external interface. */
-export function externalFields({ device, mtu, interfaceAddress, publicIp }: ExternalInterface, backend: Backend) {
+export function interfaceStatusOf({ device, mtu, interfaceAddress, publicIp }: ExternalInterface, backend: Backend) {
   return { external: { device, mtu, interfaceAddress }, publicIp, mtu: backend.mtu(mtu) }
 }
 

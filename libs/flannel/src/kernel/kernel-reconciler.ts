@@ -16,14 +16,14 @@ import {
 import { createTrigger, isClusterError } from '@cluster/prelude'
 import { Listeners } from '../listeners.ts'
 import type { NetworkContext } from '../membership.ts'
-import { inScope, type Scope } from './scope.ts'
+import { type DiffScope, inScope } from './scope.ts'
 
 type KernelReconcilerOptions = NetworkContext & {
   readonly ownership: () => Ownership
   /**
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
    */
-  readonly desired: () => { readonly state: NetworkState; readonly scope?: Scope | undefined }
+  readonly desired: () => { readonly state: NetworkState; readonly scope?: DiffScope | undefined }
   /** Called with each full observation, before `desired`. */
   readonly onObserved: (state: NetworkState) => void
 }
@@ -130,7 +130,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
       // Skipped commands are not reported; the failure that caused them is.
       if (reason !== 'skipped') now.set(commandText(command), hint === undefined ? text : `${text} (${hint})`)
     }
-    for (const refusal of refusals) now.set(...refusalText(refusal))
+    for (const refusal of refusals) now.set(...describeRefusal(refusal))
     const news = [...now].filter(([command, reason]) => failures.get(command) !== reason)
     for (const [command, reason] of news.slice(0, refusalsToldMax)) events.kernelRefused({ command, reason })
     const untold = news.length - refusalsToldMax
@@ -196,7 +196,7 @@ const isFundamental = ({ kind }: NetworkCommand): boolean =>
 const isForeignDevice = ({ kind }: Refusal): boolean => kind === 'foreign-device'
 
 /** Describes a refusal: the object, and the reason. */
-export const refusalText = (refusal: Refusal): readonly [what: string, why: string] =>
+export const describeRefusal = (refusal: Refusal): readonly [what: string, why: string] =>
   refusal.kind === 'foreign-device'
     ? [`device ${refusal.link.name}`, refusal.why]
     : [`route ${refusal.route.destination}`, `${existingText(refusal.existing)} of this machine is in its place`]

@@ -8,7 +8,7 @@ import type { Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { type Membership, ownershipOf } from '../membership.ts'
-import { refusalText } from './kernel-reconciler.ts'
+import { describeRefusal } from './kernel-reconciler.ts'
 
 /** A route metric that no overlay route uses. */
 const unusedMetric = 4_000_000_156
@@ -37,7 +37,7 @@ export async function prepareDevice(
   const plan = diff({ ...emptyState, links: [backend.link(external, mac)] }, state, ownership)
   const foreign = plan.refusals.find(({ kind }) => kind === 'foreign-device')
   if (foreign !== undefined) {
-    const [what, why] = refusalText(foreign)
+    const [what, why] = describeRefusal(foreign)
     throw new FlannelError('flannel/foreign-device', `${what} is not ours: ${why}`, {
       hint: `remove it (ip link delete ${backend.device}), or choose another VNI in the network configuration`,
     })
@@ -57,7 +57,7 @@ export async function prepareDevice(
  * be this machine's own lease from before an address change.
  */
 function isMacClaimed({ view, backend }: Membership, mac: string, { publicIp }: ExternalInterface): boolean {
-  const claims = [...view.book.leases.values()].filter(({ attributes }) => {
+  const claims = [...view.leaseCache.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac
   })

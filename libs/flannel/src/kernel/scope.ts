@@ -3,23 +3,23 @@ import type { NetworkState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 
 /** The routes, gateways and MAC addresses of changed leases, before and after the change. */
-export type Scope = {
+export type DiffScope = {
   readonly destinations: Set<string>
   readonly gateways: Set<string>
   readonly macs: Set<string>
 }
 
-export const emptyScope = (): Scope => ({ destinations: new Set(), gateways: new Set(), macs: new Set() })
+export const emptyScope = (): DiffScope => ({ destinations: new Set(), gateways: new Set(), macs: new Set() })
 
 /** Adds a peer's route, neighbour and FDB entry to the scope. */
-export function addToScope({ destinations, gateways, macs }: Scope, { subnet, gateway, mac }: Peer): void {
+export function addToScope({ destinations, gateways, macs }: DiffScope, { subnet, gateway, mac }: Peer): void {
   destinations.add(subnet)
   gateways.add(gateway)
   if (mac !== undefined) macs.add(mac)
 }
 
 /** Filters a state by the scope. Links and addresses are kept, because the other objects depend on them. */
-export const inScope = (state: NetworkState, { destinations, gateways, macs }: Scope): NetworkState => ({
+export const inScope = (state: NetworkState, { destinations, gateways, macs }: DiffScope): NetworkState => ({
   links: state.links,
   addresses: state.addresses,
   routes: state.routes.filter(({ destination }) => destinations.has(destination)),

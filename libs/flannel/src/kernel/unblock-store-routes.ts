@@ -5,7 +5,7 @@
  */
 
 import { routeProtocol } from '@cluster/linux-net/state'
-import { contains4, parseIp4, parseNet4 } from '@cluster/subnet'
+import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import type { NetworkContext } from '../membership.ts'
 
 /** The store's addresses are known only after a connection attempt, so wait before each check. */
@@ -24,7 +24,7 @@ export async function unblockStoreRoutes(context: NetworkContext, signal: AbortS
       const { routes } = await kernel.observe({ devices: [], networks: [], routeProtocol }, signal)
       const hiding = routes.filter(({ protocol, destination }) => {
         const net = parseNet4(destination)
-        return protocol === routeProtocol && net !== undefined && stores.some((ip) => contains4(net, ip))
+        return protocol === routeProtocol && net !== undefined && stores.some((ip) => net4Contains(net, ip))
       })
       if (hiding.length === 0) continue
       const commands = hiding.map((route) => ({ kind: 'delete-route', route }) as const)

@@ -12,8 +12,8 @@ import {
   encodeAttributes,
   formatIp4,
   type LeaseAttributes,
+  type LeaseListing,
   type ListedLease,
-  type Listing,
   type Subnet,
   type SubnetRequest,
 } from '@cluster/subnet'
@@ -69,7 +69,7 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
   const startedMs = clock.monotonicMs()
   let allocation = beginAllocation<Listed>(applicant)
   let revision: Revision | undefined
-  let sent = timesNow(clock)
+  let sent = readClocks(clock)
   let failures = 0
   let awayMs = 0
 
@@ -88,7 +88,7 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
     }
     if ('reason' in step && step.kind !== 'pause') events.allocation({ step: step.kind, reason: step.reason })
     try {
-      if (step.kind === 'adopt' || step.kind === 'create') sent = timesNow(clock)
+      if (step.kind === 'adopt' || step.kind === 'create') sent = readClocks(clock)
       const done = await doStep(options, step, signal)
       revision = done.revision ?? revision
       allocation = continueAllocation(allocation, done.answer, random)
@@ -116,7 +116,7 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
   switch (step.kind) {
     case 'list': {
       const { entries } = await kv.range(keyspace.subnets, signal)
-      return { answer: { kind: 'listed', listing: listingOf(entries, keyspace) } }
+      return { answer: { kind: 'listed', listing: leaseListingOf(entries, keyspace) } }
     }
     case 'pause':
       await clock.sleep(step.delayMs, signal)
@@ -144,7 +144,7 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
 }
 
 /** Converts the entries below `subnets` to the input of the allocator. */
-export function listingOf(entries: readonly KvEntry[], keyspace: Keyspace): Listing<Listed> {
+export function leaseListingOf(entries: readonly KvEntry[], keyspace: Keyspace): LeaseListing<Listed> {
   const leases: Listed[] = []
   const blocked: Subnet[] = []
   for (const entry of entries) {
@@ -157,7 +157,7 @@ export function listingOf(entries: readonly KvEntry[], keyspace: Keyspace): List
 }
 
 /** Reads both clocks. Call it before sending a write, so that the lease never expires later here than in the store. */
-export const timesNow = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
+export const readClocks = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),
 })

@@ -18,7 +18,7 @@ import {
   unsetIp4,
 } from '@cluster/subnet'
 import type { Membership } from '../membership.ts'
-import { acquireLease, type HeldLease, timesNow } from './acquire-lease.ts'
+import { acquireLease, type HeldLease, readClocks } from './acquire-lease.ts'
 
 export type LeaseHolder = {
   readonly lease: () => HeldLease
@@ -122,7 +122,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
   function take(entry: KvEntry, attributes: LeaseAttributes): void {
     const isNews = entry.revision !== lease.revision || entry.ttlSeconds !== undefined
     const { revision, ttlSeconds } = entry
-    lease = { ...lease, attributes, ...timesNow(clock), ttlSeconds, revision }
+    lease = { ...lease, attributes, ...readClocks(clock), ttlSeconds, revision }
     if (isNews) renewAtMs = nextRenewalMs(options, lease)
     found = undefined
   }
@@ -132,7 +132,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
     // A reservation stays without a TTL.
     const ttl = lease.ttlSeconds === undefined ? {} : { ttlSeconds: leaseTtlSeconds }
     if (why === 'restore') lastRestoreMs = clock.monotonicMs()
-    const sent = timesNow(clock)
+    const sent = readClocks(clock)
     const put = await kv.put(lease.key, encodeAttributes(attributes), { onlyIf, ...ttl, signal })
     if (!put.ok) {
       found = put.error.found ?? (await kv.get(lease.key, signal)) ?? 'absent'

@@ -2,7 +2,7 @@ import type { Kv } from '@cluster/kv'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { createEvents } from '../events.ts'
+import { createFlannelEvents } from '../events.ts'
 import { createKeyspace } from './keyspace.ts'
 import { createNetworkView } from './network-view.ts'
 
@@ -29,7 +29,7 @@ it('hears of the store again at once when it reconnects, although its watch hang
     clock,
     random: seededRandom(1),
     log: silentLogger,
-    events: createEvents(silentLogger, silentMeter, '', clock),
+    events: createFlannelEvents(silentLogger, silentMeter, '', clock),
   })
   const stopping = new AbortController()
   const running = view.run(stopping.signal)

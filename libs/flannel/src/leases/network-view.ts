@@ -8,7 +8,7 @@ import type { FlannelEvents } from '../events.ts'
 import { Listeners } from '../listeners.ts'
 import type { FlannelPorts } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
-import { createLeaseCache, type LeaseCache } from './known-lease.ts'
+import { createLeaseCache, type LeaseCache } from './lease-cache.ts'
 
 /** The parts of the view that an update changed. */
 export type ViewChange = {
@@ -20,7 +20,7 @@ export type ViewChange = {
 }
 
 export type NetworkView = {
-  readonly book: LeaseCache
+  readonly leaseCache: LeaseCache
   /** Whether the store was ever read. */
   readonly isKnown: () => boolean
   readonly configText: () => string | undefined
@@ -45,7 +45,7 @@ type ViewContext = Pick<FlannelPorts, 'kv' | 'clock' | 'random' | 'log'> & { key
 /** Creates a view, which is empty until `run` has read the store. */
 export function createNetworkView(context: ViewContext): NetworkView {
   const { kv, keyspace, clock, random, log, events } = context
-  const book = createLeaseCache(keyspace.subnets)
+  const leaseCache = createLeaseCache(keyspace.subnets)
   const changes = new Listeners<ViewChange>()
   let entries: ReadonlyMap<Key, KvEntry> | undefined
   let configText: string | undefined
@@ -54,7 +54,7 @@ export function createNetworkView(context: ViewContext): NetworkView {
   let cut = new AbortController()
 
   return {
-    book,
+    leaseCache,
     isKnown: () => entries !== undefined,
     configText: () => configText,
     revision: () => revision,
@@ -72,12 +72,12 @@ export function createNetworkView(context: ViewContext): NetworkView {
 
   /** Drops lost leases that are not written again within their grace period. */
   async function dropLost(count: number, signal: AbortSignal): Promise<void> {
-    const untilMs = book.lostUntilMs()
+    const untilMs = leaseCache.lostUntilMs()
     if (untilMs === undefined) return
     const waitMs = untilMs - clock.monotonicMs()
     events.leasesLost({ count, keptSeconds: Math.round(waitMs / 1000) })
     await clock.sleep(waitMs, signal)
-    if (signal.aborted || !book.expire(clock.monotonicMs())) return
+    if (signal.aborted || !leaseCache.expire(clock.monotonicMs())) return
     changes.emit({ leasesChanged: true, configChanged: false, resync: false })
   }
 
@@ -97,7 +97,7 @@ export function createNetworkView(context: ViewContext): NetworkView {
       revision = update.revision
       const before = configText
       configText = update.entries.get(keyspace.config)?.value
-      const { changed, newJunk, lost } = book.read(update.entries, clock.monotonicMs(), isOtherStore)
+      const { changed, newJunk, lost } = leaseCache.read(update.entries, clock.monotonicMs(), isOtherStore)
       if (lost > 0) void dropLost(lost, whole)
       for (const { keyText, fault, reason } of newJunk) events.junkKey(fault, { key: keyText, reason })
       events.flushLeaseWarnings()

@@ -3,10 +3,10 @@
  * Pure.
  */
 import { isBelow, type Key, type KvEntry } from '@cluster/kv'
-import { describeSubnet, type LeaseReading, readLease, subnetKey } from '@cluster/subnet'
+import { describeSubnet, type ParsedLease, readLease, subnetKey } from '@cluster/subnet'
 
 /** Parses an entry; `undefined` if its key is not below `subnets`. */
-export function readStoredLease(subnets: Key, { key, value, ttlSeconds }: KvEntry): LeaseReading | undefined {
+export function readStoredLease(subnets: Key, { key, value, ttlSeconds }: KvEntry): ParsedLease | undefined {
   if (!isBelow(subnets, key)) return undefined
   const name = key.slice(subnets.length + 1)
   const reading = readLease({ key: name, value, ttlSeconds })

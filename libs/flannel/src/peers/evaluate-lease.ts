@@ -5,24 +5,24 @@
 
 import type { NetworkState, Route } from '@cluster/linux-net/state'
 import {
-  contains4,
+  addressCount4,
+  coversWholeNetwork,
   formatIp4,
   formatNet4,
   type Ip4,
   isMachineAddress,
-  isTooWide,
   type Net4,
+  net4Contains,
+  nets4Overlap,
   networkConflicts,
-  overlap4,
   parseIp4,
   parseNet4,
-  size4,
   toIp4,
   unsetIp4,
 } from '@cluster/subnet'
 import type { Backend, DeviceLookup, LocalNode, Peer } from '../backends/backend.ts'
 import type { Problem } from '../errors.ts'
-import type { KnownLease } from '../leases/known-lease.ts'
+import type { CachedLease } from '../leases/lease-cache.ts'
 
 /** Why a lease does not become a peer. Log lines are rate-limited by cause. */
 export type RejectionCause =
@@ -44,11 +44,11 @@ export type RejectionCause =
 
 /** The decision about another machine's lease. */
 export type PeerDecision =
-  | { readonly kind: 'peer'; readonly lease: KnownLease; readonly peer: Peer }
+  | { readonly kind: 'peer'; readonly lease: CachedLease; readonly peer: Peer }
   /** The lease is harmless, but this backend cannot reach its machine. */
-  | { readonly kind: 'ignored'; readonly lease: KnownLease; readonly cause: RejectionCause; readonly reason: string }
+  | { readonly kind: 'ignored'; readonly lease: CachedLease; readonly cause: RejectionCause; readonly reason: string }
   /** The lease is invalid, or its route would be harmful. */
-  | { readonly kind: 'refused'; readonly lease: KnownLease; readonly cause: RejectionCause; readonly reason: string }
+  | { readonly kind: 'refused'; readonly lease: CachedLease; readonly cause: RejectionCause; readonly reason: string }
 
 /** The local facts that other machines' leases are checked against. */
 export type LocalContext = LocalNode & {
@@ -90,14 +90,14 @@ export function topologyOf(
   for (const route of state.routes) {
     const net = parseNet4(route.destination)
     if (net === undefined || (route.device !== undefined && devices.has(route.device))) continue
-    const isInside = net.length >= network.length && contains4(network, net.ip)
+    const isInside = net.length >= network.length && net4Contains(network, net.ip)
     if (!isInside) outside.push({ net, route })
     else if (route.gateway === undefined && route.device !== undefined) connected.push({ net, route })
   }
   // Sort as the kernel chooses: longest prefix first, then lowest metric.
   outside.sort((one, other) => other.net.length - one.net.length || (one.route.metric ?? 0) - (other.route.metric ?? 0))
   const linkTo = (ip: Ip4): string | undefined => {
-    const best = outside.find(({ net }) => contains4(net, ip))?.route
+    const best = outside.find(({ net }) => net4Contains(net, ip))?.route
     return best?.gateway === undefined && best?.type === undefined ? best?.device : undefined
   }
   const notOthers = new Set(
@@ -105,8 +105,8 @@ export function topologyOf(
       const net = parseNet4(address)
       const ip = parseIp4(address.split('/')[0] ?? '')
       // Skip addresses inside the overlay: another check covers them, and they change with every container.
-      if (net === undefined || ip === undefined || contains4(network, ip)) return []
-      return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + size4(net.length) - 1)]
+      if (net === undefined || ip === undefined || net4Contains(network, ip)) return []
+      return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + addressCount4(net.length) - 1)]
     }),
   )
   const stores = storeAddresses.flatMap((text) => parseIp4(text) ?? [])
@@ -119,7 +119,7 @@ export function topologyOf(
 
 /** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
 export function evaluateLease(
-  lease: KnownLease,
+  lease: CachedLease,
   local: LocalContext,
   topology: LocalTopology,
 ): PeerDecision | undefined {
@@ -131,12 +131,12 @@ export function evaluateLease(
 
   if (net === undefined) return { kind: 'ignored', lease, cause: 'no-ipv4', reason: 'it has no IPv4 subnet' }
   if (attributes.publicIp === unsetIp4) return refused('no-owner', 'it names no owner')
-  if (net.length < network.length || !contains4(network, net.ip)) {
+  if (net.length < network.length || !net4Contains(network, net.ip)) {
     const cause = net.length < network.length ? 'wide' : 'outside'
     return refused(cause, `it lies outside the network ${formatNet4(network)}`)
   }
-  if (isTooWide(net, network)) return refused('wide', `it holds the whole network ${formatNet4(network)}`)
-  if (overlap4(net, own)) return refused('own-subnet', `it overlaps the subnet of this machine, ${formatNet4(own)}`)
+  if (coversWholeNetwork(net, network)) return refused('wide', `it holds the whole network ${formatNet4(network)}`)
+  if (nets4Overlap(net, own)) return refused('own-subnet', `it overlaps the subnet of this machine, ${formatNet4(own)}`)
   if (publicIpText === external.publicIp) {
     const reason = `it has our own public address ${publicIpText}: a former lease of this machine, or a second machine`
     return refused('own-address', reason)
@@ -144,15 +144,15 @@ export function evaluateLease(
   if (!isMachineAddress(attributes.publicIp) || topology.notOthers.has(attributes.publicIp)) {
     return refused('no-machine', `its public address ${publicIpText} is not that of another machine`)
   }
-  if (contains4(network, attributes.publicIp)) {
+  if (net4Contains(network, attributes.publicIp)) {
     return refused('in-overlay', `its public address ${publicIpText} lies in the overlay`)
   }
-  const inTheWay = topology.connected.find((other) => contains4(net, other.net.ip) && other.net.length >= net.length)
+  const inTheWay = topology.connected.find((other) => net4Contains(net, other.net.ip) && other.net.length >= net.length)
   if (inTheWay !== undefined) {
     const { destination, device } = inTheWay.route
     return refused('over-route', `it lies over the route ${destination} dev ${device} of this machine`)
   }
-  const store = topology.stores.find((ip) => contains4(net, ip))
+  const store = topology.stores.find((ip) => net4Contains(net, ip))
   if (store !== undefined) return refused('over-store', `it lies over the store, which is at ${formatIp4(store)}`)
   const data = backend.read(attributes)
   if (data.kind === 'unusable') return { kind: 'ignored', lease, cause: data.cause, reason: data.reason }
@@ -174,7 +174,7 @@ const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
  * Reports a conflict between the overlay network and this machine's links, addresses or store.
  * @param storeAddresses addresses that are not IPv4 are ignored
  */
-export function networkProblem(
+export function findNetworkOverlap(
   state: NetworkState,
   { network, external, devices }: Pick<LocalContext, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],

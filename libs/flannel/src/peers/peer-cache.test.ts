@@ -3,7 +3,7 @@ import { emptyState } from '@cluster/linux-net/state'
 import { parseNet4, parseNetworkConfig } from '@cluster/subnet'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'
-import { createLeaseCache } from '../leases/known-lease.ts'
+import { createLeaseCache } from '../leases/lease-cache.ts'
 import { type LocalContext, topologyOf } from './evaluate-lease.ts'
 import { createPeerCache, type PeerCache } from './peer-cache.ts'
 

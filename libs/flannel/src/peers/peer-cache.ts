@@ -5,8 +5,8 @@
 import { emptyState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 import type { FlannelEvents } from '../events.ts'
-import { addToScope, emptyScope, type Scope } from '../kernel/scope.ts'
-import type { KnownLease } from '../leases/known-lease.ts'
+import { addToScope, type DiffScope, emptyScope } from '../kernel/scope.ts'
+import type { CachedLease } from '../leases/lease-cache.ts'
 import {
   evaluateLease,
   type LocalContext,
@@ -22,9 +22,9 @@ export type PeerCache = {
   /** The machines that packets can be sent to; the same list as long as nothing changed. */
   readonly peers: () => readonly Peer[]
   /** Checks the leases that have changed. */
-  readonly read: (leases: ReadonlyMap<string, KnownLease>, local: LocalContext) => void
+  readonly read: (leases: ReadonlyMap<string, CachedLease>, local: LocalContext) => void
   /** The kernel objects affected by changes since the last call; `undefined` means all. */
-  readonly takeScope: () => Scope | undefined
+  readonly takeScope: () => DiffScope | undefined
   /** Takes a new local topology. The cached decisions stay if it is unchanged. */
   readonly look: (topology: LocalTopology) => void
   /** Discards all decisions, after a change of the local interface or device. */
@@ -37,20 +37,20 @@ export function createPeerCache(
 ): PeerCache {
   let topology = topologyOf(emptyState, { network, devices: new Set() }, [])
   /** The last evaluation of each lease, by lease key. */
-  const evaluated = new Map<string, { readonly lease: KnownLease; readonly decision: PeerDecision | undefined }>()
+  const evaluated = new Map<string, { readonly lease: CachedLease; readonly decision: PeerDecision | undefined }>()
   const told = new Map<string, string>()
   let decisions: readonly PeerDecision[] = []
   /** Peers that lost a conflict with an older lease, by lease key. */
   let claimed: ReadonlyMap<string, Peer> = new Map()
   let peers: readonly Peer[] = []
-  let scope: Scope | undefined
+  let scope: DiffScope | undefined
 
   const touch = (decision: PeerDecision | undefined): void => {
     if (scope !== undefined && decision?.kind === 'peer') addToScope(scope, decision.peer)
   }
 
   /** Updates the cached decisions, and returns whether any changed. */
-  function evaluateChanges(leases: ReadonlyMap<string, KnownLease>, local: LocalContext): boolean {
+  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LocalContext): boolean {
     let changed = evaluated.size !== leases.size
     for (const [key, lease] of leases) {
       const before = evaluated.get(key)

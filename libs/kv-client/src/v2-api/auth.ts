@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import { jsonBody, optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, refusalErrorOf } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import type { Requester, V2Call } from './requester.ts'
 import { escapePath } from './target.ts'
@@ -64,7 +64,7 @@ export function createV2Auth(requester: Requester): V2Auth {
       signal,
       body: json && jsonBody(json),
     })
-    if (answer.status !== 200 && answer.status !== 201) throw plainRefusal(answer)
+    if (answer.status !== 200 && answer.status !== 201) throw refusalErrorOf(answer)
     return answer.text
   }
   const write = async (...request: Parameters<typeof ask>) => void (await ask(...request))

@@ -47,7 +47,7 @@ export const isV2ApiError = (error: unknown): error is V2ApiError =>
   error instanceof V2ApiError && isClusterError(error)
 
 /** Creates the error for a request that the server rejected. */
-export function refused(refusal: V2Refusal): V2ApiError {
+export function refusedError(refusal: V2Refusal): V2ApiError {
   const said =
     refusal.kind === 'keys'
       ? `${refusal.errorCode}: ${refusal.message}${refusal.cause === '' ? '' : ` (${refusal.cause})`}`
@@ -56,7 +56,7 @@ export function refused(refusal: V2Refusal): V2ApiError {
 }
 
 /** Creates the error for a response that is not valid for etcd. */
-export const notEtcd = (found: string): V2ApiError =>
+export const notEtcdError = (found: string): V2ApiError =>
   new V2ApiError('kv-client/not-etcd', `the answer is not one of etcd's v2 API: found ${found}`, {
     hint: 'check that the endpoint is the client address of a store that speaks the etcd v2 API',
   })

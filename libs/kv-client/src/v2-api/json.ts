@@ -1,7 +1,7 @@
 /** Parses the JSON bodies of the members, auth and health APIs. */
 
 import * as v from 'valibot'
-import { notEtcd, refused, type V2ApiError } from './failure.ts'
+import { notEtcdError, refusedError, type V2ApiError } from './failure.ts'
 import type { V2Call, V2Response } from './requester.ts'
 
 /** A string; absent and `null` mean the empty string. */
@@ -16,8 +16,8 @@ export function parseBody<Schema extends v.GenericSchema>(schema: Schema, text: 
   if (result.success) return result.output
   const [issue] = result.issues
   const path = v.getDotPath(issue)
-  if (path !== null) throw notEtcd(`${path} that is not ${issue.expected}`)
-  throw notEtcd(text === '' ? 'an empty body' : JSON.stringify(text.slice(0, 80)))
+  if (path !== null) throw notEtcdError(`${path} that is not ${issue.expected}`)
+  throw notEtcdError(text === '' ? 'an empty body' : JSON.stringify(text.slice(0, 80)))
 }
 
 /** Parses a body; `undefined` if it does not match the schema. */
@@ -27,12 +27,12 @@ export function tryParseBody<Output>(schema: v.GenericSchema<unknown, Output>, t
 }
 
 /** The message of an error body; `undefined` if the body is not etcd's, such as a proxy's error page. */
-export const messageIn = (text: string): string | undefined =>
+export const errorMessageIn = (text: string): string | undefined =>
   tryParseBody(v.object({ message: v.string() }), text)?.message
 
 /** Creates the error for a response that has only a message, and no etcd error code. */
-export const plainRefusal = ({ status, text }: V2Response): V2ApiError =>
-  refused({ kind: 'plain', status, message: messageIn(text) })
+export const refusalErrorOf = ({ status, text }: V2Response): V2ApiError =>
+  refusedError({ kind: 'plain', status, message: errorMessageIn(text) })
 
 /** A JSON request body, with its password masked for the request log. */
 export function jsonBody(body: object): V2Call['body'] {

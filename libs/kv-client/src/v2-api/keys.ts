@@ -5,10 +5,10 @@
 
 import { isClusterError } from '@cluster/prelude'
 import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
-import { isV2ApiError, notEtcd, refused } from './failure.ts'
-import { messageIn, plainRefusal } from './json.ts'
+import { isV2ApiError, notEtcdError, refusedError } from './failure.ts'
+import { errorMessageIn, refusalErrorOf } from './json.ts'
 import type { Requester, V2Call, V2Response } from './requester.ts'
-import { encodeFields, type Fields, keyTarget, type V2Value } from './target.ts'
+import { encodeFields, type FormFields, keyRequestPath, type V2Value } from './target.ts'
 
 export type V2Event = {
   readonly action: string
@@ -67,7 +67,7 @@ export function createV2Keys(requester: Requester): V2Keys {
   const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.send(call))
   return {
     get: (key, { isRecursive: recursive = false, isSorted: sorted = false, isQuorum: quorum = false, signal } = {}) =>
-      ask({ method: 'GET', target: keyTarget(key, fieldsOf({ quorum, recursive, sorted })), signal }),
+      ask({ method: 'GET', target: keyRequestPath(key, fieldsOf({ quorum, recursive, sorted })), signal }),
     set: (key, value, options = {}) => {
       const { isDirectory, isRefresh, prevExist, ttlSeconds, signal } = options
       const { prevIndex, prevValue } = conditionsOf(options)
@@ -77,17 +77,23 @@ export function createV2Keys(requester: Requester): V2Keys {
         ttlSeconds,
       )
       const isOnce = prevExist === false || prevIndex !== undefined || prevValue !== undefined
-      return ask({ method: 'PUT', target: keyTarget(key, query), body, isOnce, signal })
+      return ask({ method: 'PUT', target: keyRequestPath(key, query), body, isOnce, signal })
     },
     createInOrder: (directory, value, { ttlSeconds, signal } = {}) =>
-      ask({ method: 'POST', target: keyTarget(directory), body: formOf({ value }, ttlSeconds), isOnce: true, signal }),
+      ask({
+        method: 'POST',
+        target: keyRequestPath(directory),
+        body: formOf({ value }, ttlSeconds),
+        isOnce: true,
+        signal,
+      }),
     delete: (key, { isRecursive, isDirectory, signal, ...options } = {}) => {
       const query = fieldsOf({
         dir: isDirectory || undefined,
         recursive: isRecursive || undefined,
         ...conditionsOf(options),
       })
-      return ask({ method: 'DELETE', target: keyTarget(key, query), isOnce: true, signal })
+      return ask({ method: 'DELETE', target: keyRequestPath(key, query), isOnce: true, signal })
     },
     watch: (key, options = {}) => watch(requester, key, options),
   }
@@ -98,11 +104,11 @@ async function* watch(requester: Requester, key: string, options: V2WatchOptions
   let waitIndex = BigInt(afterIndex) === 0n ? 0n : BigInt.asUintN(64, BigInt(afterIndex) + 1n)
   let cuts = 0
   for (;;) {
-    const target = keyTarget(key, fieldsOf({ recursive, wait: true, waitIndex }))
+    const target = keyRequestPath(key, fieldsOf({ recursive, wait: true, waitIndex }))
     const answer = await requester.send({ method: 'GET', target, isLongPoll: true, signal }).catch(cutAnswer)
     // A server that shuts down ends its polls with an empty body, so poll again.
     if (answer === 'cut' || (answer.status === 200 && answer.text.trim() === '')) {
-      if (++cuts > cutsMax) throw notEtcd(`${cuts} answers in a row without an event`)
+      if (++cuts > cutsMax) throw notEtcdError(`${cuts} answers in a row without an event`)
       continue
     }
     cuts = 0
@@ -132,7 +138,7 @@ const conditionsOf = ({ prevValue, prevIndex = 0 }: V2Conditions) => ({
 /** The parameters of a query or form by name. Those that are `undefined` are not sent. */
 type FormValues = Readonly<Record<string, V2Value | boolean | number | bigint | undefined>>
 
-const fieldsOf = (parameters: FormValues): Fields =>
+const fieldsOf = (parameters: FormValues): FormFields =>
   Object.entries(parameters).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, typeof value === 'object' ? value : String(value)] as const],
   )
@@ -144,13 +150,13 @@ function eventOf(response: V2Response): V2Event {
   const decoded = decodeKeysResponse(response.status, response.headers, response.text, 0)
   if (!decoded.ok) {
     // A server that fails before it reaches the keys API sends a message without an error code.
-    if (response.status >= 500 && messageIn(response.text) !== undefined) throw plainRefusal(response)
-    throw notEtcd(decoded.error.found)
+    if (response.status >= 500 && errorMessageIn(response.text) !== undefined) throw refusalErrorOf(response)
+    throw notEtcdError(decoded.error.found)
   }
   const answer = decoded.value
   if (answer.kind === 'refused') {
     const { errorCode, reason, cause, index } = answer
-    throw refused({ kind: 'keys', status: response.status, errorCode, message: reason, cause, index })
+    throw refusedError({ kind: 'keys', status: response.status, errorCode, message: reason, cause, index })
   }
   const { action, node, previous, index } = answer
   return previous === undefined ? { action, node, index } : { action, node, index, prevNode: previous }

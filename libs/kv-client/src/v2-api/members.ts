@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot'
-import { jsonBody, optionalArray, optionalString, parseBody, plainRefusal } from './json.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, refusalErrorOf } from './json.ts'
 import type { V2Signal } from './keys.ts'
 import type { Requester, V2Call } from './requester.ts'
 import { escapePath } from './target.ts'
@@ -48,7 +48,7 @@ export const parseMembers = (text: string): readonly V2Member[] =>
 export function createV2Members(requester: Requester): V2Members {
   const ask = async (status: number, call: V2Call, options?: V2Signal): Promise<string> => {
     const answer = await requester.send({ ...call, target: `/v2/members${call.target}`, signal: options?.signal })
-    if (answer.status !== status) throw plainRefusal(answer)
+    if (answer.status !== status) throw refusalErrorOf(answer)
     return answer.text
   }
   return {

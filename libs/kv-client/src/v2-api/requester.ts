@@ -8,8 +8,8 @@ import { isClusterError, type Random } from '@cluster/prelude'
 import { failOver } from '../failover.ts'
 import { answerSizeBytesMax } from '../limits.ts'
 import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
-import { notEtcd, V2ApiError, type V2Attempt } from './failure.ts'
-import { messageIn } from './json.ts'
+import { notEtcdError, V2ApiError, type V2Attempt } from './failure.ts'
+import { errorMessageIn } from './json.ts'
 import type { V2ApiOptions } from './v2-api.ts'
 
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
@@ -55,7 +55,7 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
     const timeToHeadersMs = isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs
     const idleTimeoutMs = isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs
     const response = await fetchWithRedirects(
-      { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcd },
+      { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcdError },
       { url, method, body, timeToHeadersMs, idleTimeoutMs, signal },
     )
     const text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
@@ -81,7 +81,7 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
         const answer = await fetchWhole(endpoint + call.target, asked, call)
         const { status, text } = answer
         if (status < 500) return { kind: 'answered', value: answer }
-        if (messageIn(text) !== undefined) explained ??= answer
+        if (errorMessageIn(text) !== undefined) explained ??= answer
         return { kind: 'failed', failure: { kind: 'server-error', endpoint, status }, mayHaveExecuted: true }
       } catch (error) {
         if (call.signal?.aborted === true || isClusterError(error, 'http/aborted')) {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { canonicalKey, encodeFields, escapeQuery, keyTarget } from './target.ts'
+import { canonicalKey, encodeFields, escapeQuery, keyRequestPath } from './target.ts'
 
 it.each([
   ['a', '/a'],
@@ -19,7 +19,7 @@ it.each([
   ['/a-_.~$&+,:;=@', '/v2/keys/a-_.~$&+,:;=@'],
   ["/it's(*)", '/v2/keys/it%27s%28%2A%29'],
   ['/ü', '/v2/keys/%C3%BC'],
-])('the key %j is asked for at %j', (key, target) => expect(keyTarget(key)).toBe(target))
+])('the key %j is asked for at %j', (key, target) => expect(keyRequestPath(key)).toBe(target))
 
 it('sorts fields by name, and writes a space as a plus', () => {
   const fields = [
@@ -41,7 +41,7 @@ it('writes what a form reader reads again', () =>
 it('never leads out of the tree', () =>
   fc.assert(
     fc.property(fc.array(fc.constantFrom('..', '.', '', 'a', '/')), (parts) => {
-      const url = new URL(`http://h${keyTarget(parts.join('/'))}`)
+      const url = new URL(`http://h${keyRequestPath(parts.join('/'))}`)
       expect(url.pathname.startsWith('/v2/keys/')).toBe(true)
     }),
   ))

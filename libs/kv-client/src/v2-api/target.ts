@@ -45,10 +45,10 @@ function escapeBytes(value: V2Value, alphabet: Alphabet): string {
   return escaped.toString('latin1', 0, end)
 }
 
-export type Fields = readonly (readonly [name: string, value: V2Value])[]
+export type FormFields = readonly (readonly [name: string, value: V2Value])[]
 
 /** Fields of a query or form, sorted by name. */
-export const encodeFields = (fields: Fields): string =>
+export const encodeFields = (fields: FormFields): string =>
   [...fields]
     .sort(([left], [right]) => (left < right ? -1 : left > right ? 1 : 0))
     .map(([name, value]) => `${escapeQuery(name)}=${escapeQuery(value)}`)
@@ -64,7 +64,7 @@ export const canonicalKey = (key: string): string => {
 }
 
 /** Builds the request path and query for a key: `/v2/keys/a?recursive=true`. */
-export function keyTarget(key: string, query: Fields = []): string {
+export function keyRequestPath(key: string, query: FormFields = []): string {
   const path = `/v2/keys${escapePath(canonicalKey(key))}`
   return query.length === 0 ? path : `${path}?${encodeFields(query)}`
 }

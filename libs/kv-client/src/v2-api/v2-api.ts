@@ -7,7 +7,7 @@ import type { EtcdConnectOptions } from '../connect-options.ts'
 import { endpointHint, parseEndpointUrl } from '../endpoints.ts'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
-import { parseBody, plainRefusal, tryParseBody } from './json.ts'
+import { parseBody, refusalErrorOf, tryParseBody } from './json.ts'
 import { createV2Keys, type V2Keys, type V2Signal } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
 import { createRequester, type V2Request } from './requester.ts'
@@ -78,7 +78,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     auth: createV2Auth(requester),
     resetClock: async ({ signal } = {}) => {
       const answer = await requester.send({ method: 'POST', target: '/clock/reset', signal })
-      if (answer.status !== 200) throw plainRefusal(answer)
+      if (answer.status !== 200) throw refusalErrorOf(answer)
       return parseBody(v.object({ movedMs: v.number() }), answer.text).movedMs
     },
     health: async (clientUrl, { signal } = {}) => {

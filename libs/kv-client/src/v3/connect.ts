@@ -1,7 +1,7 @@
 /** Connects to an etcd by its v3 API. */
 import { createClientContext, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
+import { createClusterClient } from './cluster-client.ts'
 import { createEtcd3Kv } from './etcd3.ts'
-import { createMembers } from './members.ts'
 
 /**
  * The options of `connectEtcd2` without `probeMs`: keepalive pings are fixed at six seconds, because etcd rejects more
@@ -17,7 +17,7 @@ export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
  */
 export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
   const context = createClientContext(options)
-  const members = createMembers(context)
+  const members = createClusterClient(context)
   return {
     ...createEtcd3Kv(members, context),
     api: () => 'v3',

@@ -25,9 +25,9 @@ import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
+import type { ClusterClient } from './cluster-client.ts'
 import { comparisonsOf, isAbsent, isPresent } from './comparisons.ts'
 import { createLeases, type LeaseId, type TtlByLease } from './leases.ts'
-import type { Members } from './members.ts'
 import { type Compare, type KeyValue, type Operation, range, txn } from './messages.ts'
 import { watchLoop } from './watch-loop.ts'
 
@@ -42,7 +42,7 @@ const directoriesMax = 100
 type RangeResult = { readonly revision: Revision; readonly clusterId: bigint | undefined; readonly found: KeyValue[] }
 
 /** Creates a `Kv` on the members of one cluster. */
-export function createEtcd3Kv(members: Members, context: ClientContext): Kv {
+export function createEtcd3Kv(members: ClusterClient, context: ClientContext): Kv {
   const { clock, random, root } = context
   const leases = createLeases(members, clock, random)
   const base = root === '/' ? '' : root
@@ -168,7 +168,12 @@ export function createEtcd3Kv(members: Members, context: ClientContext): Kv {
 }
 
 /** Reads the range [first, end) page by page, at one revision. */
-async function readRange(members: Members, first: string, end: string, signal?: AbortSignal): Promise<RangeResult> {
+async function readRange(
+  members: ClusterClient,
+  first: string,
+  end: string,
+  signal?: AbortSignal,
+): Promise<RangeResult> {
   const readPage = (key: string, revision: number) =>
     members.call(range, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
   const found: KeyValue[] = []

@@ -3,8 +3,8 @@ import { KvError, toRevision } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
+import type { ClusterClient } from './cluster-client.ts'
 import { createLeases } from './leases.ts'
-import type { Members } from './members.ts'
 
 /** Leases that never end and keys that stay as they were written; tells what it was asked. */
 function start({ taken = 0, lostDeletes = 0 } = {}) {
@@ -12,7 +12,7 @@ function start({ taken = 0, lostDeletes = 0 } = {}) {
   const clock = createManualClock()
   let takenIds = taken
   let deletesToLose = lostDeletes
-  const members: Pick<Members, 'call'> = {
+  const members: Pick<ClusterClient, 'call'> = {
     async call(method, request) {
       const name = method.path.replace(/.*\//, '')
       const text = JSON.stringify(request, (_, value) => (typeof value === 'bigint' ? String(value) : value))
@@ -78,7 +78,7 @@ it('a lease ID that is taken is replaced, and the new ID encodes the TTL', async
 
 it('many leases are asked for a few at a time', async () => {
   let [open, most] = [0, 0]
-  const members: Pick<Members, 'call'> = {
+  const members: Pick<ClusterClient, 'call'> = {
     async call() {
       open += 1
       most = Math.max(most, open)

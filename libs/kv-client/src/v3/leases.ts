@@ -4,8 +4,8 @@
  */
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, isClusterError, type Random } from '@cluster/prelude'
+import type { ClusterClient } from './cluster-client.ts'
 import { isUnchanged } from './comparisons.ts'
-import type { Members } from './members.ts'
 import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
 
 export type LeaseId = bigint
@@ -67,7 +67,7 @@ const mark = 0x5_c1e7n
 const shortTtlOf = (lease: LeaseId): number | undefined =>
   lease >> 44n === mark ? Number((lease >> 32n) & 0xfffn) : undefined
 
-export function createLeases(members: Pick<Members, 'call'>, clock: Clock, random: Random): Leases {
+export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock, random: Random): Leases {
   const groups = new Map<number, Group>()
   const toLookAt = new Set<Key>()
 

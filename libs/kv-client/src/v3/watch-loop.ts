@@ -10,12 +10,12 @@ import type { ClientContext } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { watchRetry } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
+import type { ClusterClient } from './cluster-client.ts'
 import type { LeaseId, Leases } from './leases.ts'
-import type { Members } from './members.ts'
 import { type Event, range, type WatchResponse, watch } from './messages.ts'
 
 type WatchOptions = Omit<ClientContext, 'members'> & {
-  readonly members: Members
+  readonly members: ClusterClient
   readonly leases: Leases
   /** The watched range is [first, end). */
   readonly first: string
@@ -88,7 +88,11 @@ async function checkHistory({ members, first, signal }: WatchOptions, revision: 
   await members.call(range, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
 }
 
-function cancelled({ compactRevision, cancelReason }: WatchResponse, endpoint: string, members: Members): KvError {
+function cancelled(
+  { compactRevision, cancelReason }: WatchResponse,
+  endpoint: string,
+  members: ClusterClient,
+): KvError {
   if (compactRevision !== 0) {
     const text = `${endpoint} has compacted its history up to revision ${compactRevision}`
     return new KvError('kv/compacted', text, { hint: 'read again' })

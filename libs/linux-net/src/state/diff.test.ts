@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { commandText } from './command.ts'
-import { diff, removal } from './diff.ts'
+import { diff, planRemoval } from './diff.ts'
 import { ModelNetwork } from './model-network.ts'
 import { emptyState, type Link, type NetworkState, type Route } from './network-state.ts'
 import type { Ownership } from './ownership.ts'
@@ -198,7 +198,7 @@ describe('what belongs to others', () => {
       commands: [],
       refusals: [{ kind: 'foreign-device', link: foreign }],
     })
-    expect(removal(observed, ownership).commands).toEqual([])
+    expect(planRemoval(observed, ownership).commands).toEqual([])
   })
   it('the device of the original is taken over as it is, with its routes', () => {
     const original: NetworkState = merge(host, {
@@ -355,7 +355,7 @@ describe('any two states', () => {
     fc.assert(
       fc.property(observedState.map(possible), (observed) => {
         const after = applied(emptyState, observed)
-        expect(removal(after, ownership).commands).toEqual([])
+        expect(planRemoval(after, ownership).commands).toEqual([])
         const ours = after.routes.filter(({ destination, protocol, type }) => {
           return type === undefined && protocol === '156' && destination.startsWith('10.5.')
         })

@@ -1,7 +1,7 @@
 /** Computes the minimal commands from one network state to another, changing only owned objects. */
 
 import type { NetworkCommand } from './command.ts'
-import { Groups } from './groups.ts'
+import { MultiMap } from './multi-map.ts'
 import {
   addressKey,
   emptyState,
@@ -13,7 +13,7 @@ import {
   routeKey,
   type VxlanOptions,
 } from './network-state.ts'
-import { foreignDeviceReason, isConnected, isOurRoute, type Ownership } from './ownership.ts'
+import { foreignDeviceReason, isConnectedRoute, isOurRoute, type Ownership } from './ownership.ts'
 import { containsPrefix, isInsideAny, type Prefix, parsePrefix, parsePrefixes } from './prefix.ts'
 
 /** A desired object that is not created, because it would replace one that the overlay does not own. */
@@ -62,7 +62,7 @@ export function diff(desired: NetworkState, observed: NetworkState, ownership: O
 }
 
 /** Plans the removal of all owned objects. */
-export const removal = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
+export const planRemoval = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
   diff(emptyState, observed, ownership)
 
 type Changes = { readonly upsert: readonly NetworkCommand[]; readonly remove: readonly NetworkCommand[] }
@@ -166,7 +166,7 @@ function diffForwarding({ desired, observed, kept, ours }: Scope): Changes {
   const remove: NetworkCommand[] = []
   for (const device of ours) {
     const there = kept.has(device) ? observed.forwarding.filter((entry) => entry.device === device) : []
-    const present = new Groups(there, ({ mac }) => mac)
+    const present = new MultiMap(there, ({ mac }) => mac)
     const wanted = new Map<string, ForwardingEntry>()
     for (const entry of desired.forwarding) {
       if (entry.device !== device || wanted.has(entry.mac)) continue
@@ -216,7 +216,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const networks = parsePrefixes(ownership.networks)
   const there =
     vanishing.size === 0 ? observed.routes : observed.routes.filter(({ device }) => !vanishing.has(device ?? ''))
-  const present = new Groups(there, routeKey)
+  const present = new MultiMap(there, routeKey)
   const connected = connectedInside(there, networks, kept)
   const upsert: NetworkCommand[] = []
   const remove: NetworkCommand[] = []
@@ -273,14 +273,14 @@ function sameRoute(target: Route, protocol: string, route: Route): boolean {
 
 /** Routes that a desired one of the same destination must not replace. */
 const isUntouchable = (route: Route, ourDevices: ReadonlySet<string>): boolean =>
-  route.type !== undefined || (isConnected(route) && !ourDevices.has(route.device ?? ''))
+  route.type !== undefined || (isConnectedRoute(route) && !ourDevices.has(route.device ?? ''))
 
 type Connected = { readonly route: Route; readonly prefix: Prefix }
 
 /** Connected routes of other devices inside the networks. A peer's subnet inside one would cut that link off. */
 function connectedInside(routes: readonly Route[], networks: readonly Prefix[], ourDevices: ReadonlySet<string>) {
   return routes.flatMap((route): Connected[] => {
-    if (!isConnected(route) || ourDevices.has(route.device ?? '')) return []
+    if (!isConnectedRoute(route) || ourDevices.has(route.device ?? '')) return []
     const prefix = parsePrefix(route.destination)
     return prefix && networks.some((network) => containsPrefix(network, prefix)) ? [{ route, prefix }] : []
   })

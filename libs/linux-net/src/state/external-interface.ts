@@ -3,7 +3,7 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RouteLookup } from './kernel.ts'
 import type { Link, NetworkState } from './network-state.ts'
-import { containsText, isAddress, isInsideAny, parsePrefixes } from './prefix.ts'
+import { cidrContains, isAddress, isInsideAny, parsePrefixes } from './prefix.ts'
 
 /** The operator's interface options. Without any, the interface of the default route is used. */
 export type InterfaceOptions = {
@@ -140,7 +140,7 @@ function addressOf({ addresses }: NetworkState, { name }: Link, version: 4 | 6):
   const linkLocal = version === 4 ? '169.254.0.0/16' : 'fe80::/10'
   return (
     ours.find((address) => !isInsideAny(notUnicast, address)) ??
-    ours.find((address) => containsText(linkLocal, address))
+    ours.find((address) => cidrContains(linkLocal, address))
   )
 }
 

@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 export { commandText, type NetworkCommand } from './command.ts'
-export { diff, type NetworkPlan, type Refusal, removal } from './diff.ts'
+export { diff, type NetworkPlan, planRemoval, type Refusal } from './diff.ts'
 export { type FilterPlan, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
 export type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops, RouteLookup } from './kernel.ts'
 export { createModelKernel, type ModelKernel, type ModelKernelOptions } from './model-kernel.ts'

@@ -1,6 +1,6 @@
 /** The fake {@link Kernel}: a model of a machine's network in memory, for tests of whatever is written against the port. */
 import { batchLine, type NetworkCommand } from './command.ts'
-import { removal } from './diff.ts'
+import { planRemoval } from './diff.ts'
 import { type FilterMode, filterLines, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
 import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './kernel.ts'
 import { ModelNetwork } from './model-network.ts'
@@ -109,7 +109,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
     watchDrops: async () => options.drops ?? { wrongChecksum: 0, reversePath: 0 },
     removeAll: async (ownership: Ownership) => {
       for (const name of ownership.networks) filters.delete(name)
-      return apply(removal(network.state(), ownership).commands)
+      return apply(planRemoval(network.state(), ownership).commands)
     },
     [Symbol.asyncDispose]: async () => undefined,
   }

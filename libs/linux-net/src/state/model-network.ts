@@ -14,7 +14,7 @@ import {
   type Route,
   routeKey,
 } from './network-state.ts'
-import { isConnected } from './ownership.ts'
+import { isConnectedRoute } from './ownership.ts'
 import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
 
 /** Why the model rejects a command, with the error text that the kernel would give. */
@@ -182,7 +182,7 @@ export class ModelNetwork {
     if (target === undefined) return undefined
     this.#connected ??= [...this.#routes.values()]
       .flat()
-      .filter(isConnected)
+      .filter(isConnectedRoute)
       .flatMap(({ destination, device }) => ({ device, prefix: parsePrefix(destination) }))
     return this.#connected.find(({ prefix }) => prefix !== undefined && containsPrefix(prefix, target))?.device
   }

@@ -1,7 +1,7 @@
 /** Defines which kernel objects the overlay owns. It never changes any other. */
 
 import type { Link, NetworkState, Route } from './network-state.ts'
-import { containsText, isInsideAny, type Prefix, parsePrefixes } from './prefix.ts'
+import { cidrContains, isInsideAny, type Prefix, parsePrefixes } from './prefix.ts'
 
 /** An owned device. A `vxlan` device is created and deleted here; a `tun` device is only configured. */
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
@@ -61,13 +61,13 @@ export function foreignDeviceReason(
   }
   const elsewhere = addresses.find(
     ({ device, address }) =>
-      device === link.name && !address.includes(':') && !networks.some((network) => containsText(network, address)),
+      device === link.name && !address.includes(':') && !networks.some((network) => cidrContains(network, address)),
   )
   return elsewhere && `it has the address ${elsewhere.address}, which is outside ${networks.join(', ')}`
 }
 
 /** Whether a route is a connected route: it leads to a link, without a gateway. */
-export const isConnected = ({ gateway, device, protocol, scope, type }: Route): boolean =>
+export const isConnectedRoute = ({ gateway, device, protocol, scope, type }: Route): boolean =>
   type === undefined && gateway === undefined && device !== undefined && (protocol === 'kernel' || scope === 'link')
 
 /**

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { containsText, isAddress, normaliseDestination, parsePrefix } from './prefix.ts'
+import { cidrContains, isAddress, normaliseDestination, parsePrefix } from './prefix.ts'
 
 it.each([
   ['10.5.0.0/16', '10.5.34.0/24', true],
@@ -16,7 +16,7 @@ it.each([
   ['::ffff:0:0/96', '::ffff:10.5.0.1', true],
   ['10.5.0.0/33', '10.5.0.0', false],
   ['nonsense', '10.5.0.0', false],
-])('%s contains %s: %s', (outer, inner, contained) => expect(containsText(outer, inner)).toBe(contained))
+])('%s contains %s: %s', (outer, inner, contained) => expect(cidrContains(outer, inner)).toBe(contained))
 
 it.each([
   ['10.5.0.0', true],

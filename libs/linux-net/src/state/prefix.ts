@@ -32,7 +32,7 @@ export function containsPrefix(outer: Prefix, inner: Prefix): boolean {
 }
 
 /** {@link containsPrefix} for strings; false if either is invalid. */
-export const containsText = (outer: string, inner: string): boolean => isInsideAny(parsePrefixes([outer]), inner)
+export const cidrContains = (outer: string, inner: string): boolean => isInsideAny(parsePrefixes([outer]), inner)
 
 /** Whether a text is one address, of either family. */
 export const isAddress = (text: string): boolean => !text.includes('/') && parsePrefix(text) !== undefined

@@ -1,5 +1,5 @@
 /** A bump allocator for packet buffers and the kernel structures that point into them. Nothing is ever freed. */
-import { pollBytes, vectorBytes } from './system.ts'
+import { iovecBytes, pollfdBytes } from './syscalls.ts'
 
 export class Arena {
   readonly view: DataView
@@ -22,10 +22,10 @@ export class Arena {
 
   /** Allocates an array of `struct pollfd` that waits for the same events on each descriptor. */
   takePollEntries(descriptors: readonly number[], events: number): number {
-    const at = this.take(descriptors.length * pollBytes)
+    const at = this.take(descriptors.length * pollfdBytes)
     for (const [index, descriptor] of descriptors.entries()) {
-      this.view.setInt32(at + index * pollBytes, descriptor, true)
-      this.view.setUint16(at + index * pollBytes + 4, events, true)
+      this.view.setInt32(at + index * pollfdBytes, descriptor, true)
+      this.view.setUint16(at + index * pollfdBytes + 4, events, true)
     }
     return at
   }
@@ -48,4 +48,4 @@ export class Arena {
 }
 
 /** The offset of an entry in an array of `struct iovec`. */
-export const vectorAt = (start: number, index: number): number => start + index * vectorBytes
+export const iovecAt = (start: number, index: number): number => start + index * iovecBytes

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { countedBytes, layOut, makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
-import { Bundle } from './bundle.ts'
+import { GroBundle } from './bundle.ts'
 import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
-import { bundleKindOf, isChecksumPartial, offloadBytes, segmentBytesOf } from './offload.ts'
+import { gsoSizeOf, gsoTypeOf, isChecksumPartial, vnetHeaderBytes } from './offload.ts'
 import { bundleHeaderBytes, completeChecksum, isTransportChecksumRight, writeSegmentHeader } from './segment.ts'
 
 /** What a bundle cut into packets gives, each as bytes of its own. */
@@ -24,11 +24,11 @@ function cut(view: DataView, at: number, segmentBytes: number): Uint8Array[] {
 /** Packets through a bundle: those it took as the one packet that the kernel would get, and how many it took. */
 function join(packets: readonly Uint8Array[]): { taken: number; bundle: Uint8Array } {
   const { view, places } = layOut(packets)
-  const bundle = new Bundle(view, true)
+  const bundle = new GroBundle(view, true)
   const [first = 0, ...rest] = places
   bundle.begin(first)
   for (const place of rest) if (!bundle.append(place)) break
-  const header = new Uint8Array(offloadBytes + bundle.headerBytes)
+  const header = new Uint8Array(vnetHeaderBytes + bundle.headerBytes)
   if (bundle.packets > 1) bundle.writeHeader(viewOf(header), 0)
   const payloads = packets.slice(0, bundle.packets).map((packet) => packet.subarray(bundle.headerBytes))
   return { taken: bundle.packets, bundle: Uint8Array.from(Buffer.concat([header, ...payloads])) }
@@ -64,7 +64,7 @@ describe('a bundle', () => {
         const { taken, bundle } = join(packets)
         const view = viewOf(bundle)
         expect(taken).toBe(packets.length)
-        const again = cut(view, offloadBytes, segmentBytesOf(view, 0))
+        const again = cut(view, vnetHeaderBytes, gsoSizeOf(view, 0))
         expect(again.map(({ length }) => length)).toEqual(packets.map(({ length }) => length))
         expect(Buffer.concat(again).equals(Buffer.concat(packets))).toBe(true)
       }),
@@ -73,11 +73,11 @@ describe('a bundle', () => {
   })
   it('has the header that the kernel asks for, its checksum open', () => {
     const view = viewOf(join(flow(3, 100, 40, { protocol: 'udp' })).bundle)
-    expect([isChecksumPartial(view, 0), bundleKindOf(view, 0), segmentBytesOf(view, 0)]).toEqual([true, 5, 100])
+    expect([isChecksumPartial(view, 0), gsoTypeOf(view, 0), gsoSizeOf(view, 0)]).toEqual([true, 5, 100])
     expect([view.getUint16(2, true), view.getUint16(6, true), view.getUint16(8, true)]).toEqual([28, 20, 6])
-    expect(view.getUint16(offloadBytes + 2)).toBe(28 + 240)
-    expect(foldSum(sumWords(view, offloadBytes, offloadBytes + 20))).toBe(0xffff)
-    expect(view.getUint16(offloadBytes + 26)).toBe(foldSum(pseudoHeaderSum(view, offloadBytes, 17, 8 + 240)))
+    expect(view.getUint16(vnetHeaderBytes + 2)).toBe(28 + 240)
+    expect(foldSum(sumWords(view, vnetHeaderBytes, vnetHeaderBytes + 20))).toBe(0xffff)
+    expect(view.getUint16(vnetHeaderBytes + 26)).toBe(foldSum(pseudoHeaderSum(view, vnetHeaderBytes, 17, 8 + 240)))
   })
 
   const two = (fields: PacketFields): Uint8Array[] => [

@@ -5,7 +5,7 @@
  */
 import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
 import { fragmentOf, headerBytesOf, protocolOf, protocolTcp, protocolUdp, totalBytesOf } from './ip-packet.ts'
-import { bundleKind, writeBundleOffload } from './offload.ts'
+import { gsoType, writeGsoHeader } from './offload.ts'
 import { bundleHeaderBytes, isTransportChecksumRight } from './segment.ts'
 
 const tcpAcknowledge = 0x10
@@ -16,7 +16,7 @@ export const bundlePacketsMax = 64
 const totalBytesMax = 0xffff
 
 /** The bundle being built. One instance is reused, so that packets cause no allocation. */
-export class Bundle {
+export class GroBundle {
   readonly #view: DataView
   #isUdpTaken: boolean
   #firstAt = 0
@@ -99,8 +99,8 @@ export class Bundle {
     const headerBytes = this.#headerBytes
     const at = targetAt + 10
     const isTcp = this.#protocol === protocolTcp
-    const kind = isTcp ? bundleKind.tcp : bundleKind.udp
-    writeBundleOffload(target, targetAt, kind, headerBytes, this.#segmentBytes, 20, isTcp ? 16 : 6)
+    const kind = isTcp ? gsoType.tcp : gsoType.udp
+    writeGsoHeader(target, targetAt, kind, headerBytes, this.#segmentBytes, 20, isTcp ? 16 : 6)
     for (let offset = 0; offset < headerBytes; offset += 4) {
       target.setUint32(at + offset, view.getUint32(this.#firstAt + offset))
     }

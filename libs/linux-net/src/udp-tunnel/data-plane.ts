@@ -11,34 +11,34 @@ import { decrementTimeToLive } from './checksum.ts'
 import type { CounterBlock } from './counters.ts'
 import { DatagramSender } from './datagram-sender.ts'
 import { DeviceWriter } from './device-writer.ts'
-import { destinationOf, packetProblem, sourceOf, totalBytesOf } from './ip-packet.ts'
+import { destinationOf, packetDropReason, sourceOf, totalBytesOf } from './ip-packet.ts'
 import {
-  bundleKind,
-  bundleKindOf,
   checksumOffsetOf,
   checksumStartOf,
+  gsoSizeOf,
+  gsoType,
+  gsoTypeOf,
   isChecksumPartial,
-  offloadBytes,
-  segmentBytesOf,
+  vnetHeaderBytes,
 } from './offload.ts'
-import { isSender, lookUpPeer, type PeerTable } from './peer-table.ts'
+import { isPeerPublicIp, lookUpPeer, type PeerTable } from './peer-table.ts'
 import { bundleHeaderBytes, completeChecksum, writeSegmentHeader } from './segment.ts'
 import {
   EAGAIN,
   EINTR,
-  levelUdp,
-  messageBytes,
-  messageField,
+  iovecBytes,
   messageTruncated,
-  pollBytes,
-  pollFailed,
+  mmsghdrBytes,
+  mmsghdrField,
+  pollErrorMask,
+  pollfdBytes,
   pollIn,
-  type System,
-  socketAddressBytes,
+  type Syscalls,
+  sockaddrBytes,
+  solUdp,
   udpGro,
-  vectorBytes,
   writeSocketAddress,
-} from './system.ts'
+} from './syscalls.ts'
 import { unreachableBytesMax, writeUnreachable } from './unreachable.ts'
 
 export type DataPlaneOptions = {
@@ -54,7 +54,7 @@ export type DataPlaneOptions = {
 }
 
 /** Requests from the main thread, checked between bursts. */
-export type Control = {
+export type DataPlaneControl = {
   /** Increases with every request. */
   readonly generation: () => number
   readonly isStopped: () => boolean
@@ -63,7 +63,7 @@ export type Control = {
 }
 
 /** The largest read from the TUN device: the virtio-net header and a packet of 64 KiB. */
-const readBytesMax = offloadBytes + 0x10000
+const readBytesMax = vnetHeaderBytes + 0x10000
 const readAreaBytes = 8 * readBytesMax
 /** The maximum number of device reads in one burst. A full buffer ends the burst earlier. */
 const readsMax = 64
@@ -75,7 +75,7 @@ const datagramControlBytes = 64
 const doNotWait = 0x40
 
 export class DataPlane {
-  readonly #system: System
+  readonly #system: Syscalls
   readonly #counters: CounterBlock
   readonly #options: DataPlaneOptions
   readonly #arena: Arena
@@ -94,7 +94,7 @@ export class DataPlane {
   /** Keeps the buffer alive, because the kernel is given its address. */
   #peerAddresses = new Uint8Array(0)
 
-  constructor(system: System, counters: CounterBlock, table: PeerTable, options: DataPlaneOptions) {
+  constructor(system: Syscalls, counters: CounterBlock, table: PeerTable, options: DataPlaneOptions) {
     const { device, socket, wake, isBundling, isUdpBundled } = options
     this.#system = system
     this.#counters = counters
@@ -107,19 +107,19 @@ export class DataPlane {
     this.#readAt = arena.take(readAreaBytes)
     this.#pollAt = arena.takePollEntries([device, socket, wake], pollIn)
     this.#answerAt = arena.take(unreachableBytesMax)
-    this.#messagesAt = arena.take(datagramsMax * messageBytes)
-    this.#namesAt = arena.take(datagramsMax * socketAddressBytes)
+    this.#messagesAt = arena.take(datagramsMax * mmsghdrBytes)
+    this.#namesAt = arena.take(datagramsMax * sockaddrBytes)
     this.#controlsAt = arena.take(datagramsMax * datagramControlBytes)
-    const vectorsAt = arena.take(datagramsMax * vectorBytes)
+    const vectorsAt = arena.take(datagramsMax * iovecBytes)
     this.#datagramsAt = arena.take(datagramsMax * datagramBytesMax)
     for (let index = 0; index < datagramsMax; index += 1) {
-      const message = this.#messagesAt + index * messageBytes
-      const vector = vectorsAt + index * vectorBytes
+      const message = this.#messagesAt + index * mmsghdrBytes
+      const vector = vectorsAt + index * iovecBytes
       arena.setVector(vector, this.#datagramsAt + index * datagramBytesMax, datagramBytesMax)
-      arena.setPointer(message + messageField.name, arena.base + this.#namesAt + index * socketAddressBytes)
-      arena.setPointer(message + messageField.vectors, arena.base + vector)
-      arena.view.setUint32(message + messageField.vectorCount, 1, true)
-      arena.setPointer(message + messageField.control, arena.base + this.#controlsAt + index * datagramControlBytes)
+      arena.setPointer(message + mmsghdrField.name, arena.base + this.#namesAt + index * sockaddrBytes)
+      arena.setPointer(message + mmsghdrField.vectors, arena.base + vector)
+      arena.view.setUint32(message + mmsghdrField.vectorCount, 1, true)
+      arena.setPointer(message + mmsghdrField.control, arena.base + this.#controlsAt + index * datagramControlBytes)
       this.#resetMessage(message)
     }
 
@@ -131,10 +131,10 @@ export class DataPlane {
 
   /** Switches to a new peer table, from the next packet on. */
   usePeers(table: PeerTable): void {
-    const bytes = new Uint8Array(Math.max(1, table.publicIps.length) * socketAddressBytes)
+    const bytes = new Uint8Array(Math.max(1, table.publicIps.length) * sockaddrBytes)
     const view = new DataView(bytes.buffer)
     table.publicIps.forEach((address, peer) => {
-      writeSocketAddress(view, peer * socketAddressBytes, address, table.ports[peer] ?? 0)
+      writeSocketAddress(view, peer * sockaddrBytes, address, table.ports[peer] ?? 0)
     })
     this.#table = table
     this.#peerAddresses = bytes
@@ -142,7 +142,7 @@ export class DataPlane {
   }
 
   /** Moves packets until it is stopped. Throws when the device is gone. */
-  run(control: Control): void {
+  run(control: DataPlaneControl): void {
     const { view, base } = this.#arena
     // Start at 0, so that requests made before the loop started are seen.
     let seen = 0
@@ -161,8 +161,8 @@ export class DataPlane {
       const found = this.#system.poll(base + this.#pollAt, 3, isDeviceLeft || isSocketLeft ? 0 : -1)
       if (found < 0 && this.#system.errno() !== EINTR) throw new Error(`poll: error ${this.#system.errno()}`)
       const events = (index: number): number =>
-        found > 0 ? view.getUint16(this.#pollAt + index * pollBytes + 6, true) : 0
-      if ((events(0) & pollFailed) !== 0) throw new Error('the device is gone')
+        found > 0 ? view.getUint16(this.#pollAt + index * pollfdBytes + 6, true) : 0
+      if ((events(0) & pollErrorMask) !== 0) throw new Error('the device is gone')
       isDeviceReady = isDeviceLeft || events(0) !== 0
       isSocketReady = isSocketLeft || events(1) !== 0
       if (events(2) !== 0) this.#system.read(this.#options.wake, base + this.#answerAt, 8)
@@ -204,13 +204,13 @@ export class DataPlane {
     if (count <= 0) return false
     this.#counters.add('socketReads', 1)
     for (let index = 0; index < count; index += 1) {
-      const message = this.#messagesAt + index * messageBytes
+      const message = this.#messagesAt + index * mmsghdrBytes
       const at = this.#datagramsAt + index * datagramBytesMax
-      const bytes = view.getUint32(message + messageField.moved, true)
-      if ((view.getUint32(message + messageField.flags, true) & messageTruncated) !== 0) {
+      const bytes = view.getUint32(message + mmsghdrField.moved, true)
+      if ((view.getUint32(message + mmsghdrField.flags, true) & messageTruncated) !== 0) {
         this.#counters.drop('truncated')
       } else {
-        const sender = view.getUint32(this.#namesAt + index * socketAddressBytes + 4)
+        const sender = view.getUint32(this.#namesAt + index * sockaddrBytes + 4)
         const size = this.#gatheredSize(index, message) || bytes
         // With UDP_GRO, all datagrams of a message have one size, except that the last may be shorter. An empty
         // datagram counts, too.
@@ -228,14 +228,14 @@ export class DataPlane {
 
   #send(offloadAt: number, readBytes: number): void {
     const { view } = this.#arena
-    const at = offloadAt + offloadBytes
-    const problem = packetProblem(view, at, readBytes - offloadBytes)
+    const at = offloadAt + vnetHeaderBytes
+    const problem = packetDropReason(view, at, readBytes - vnetHeaderBytes)
     if (problem !== undefined) return void this.#counters.drop(problem)
     const peer = lookUpPeer(this.#table, destinationOf(view, at))
     if (peer < 0) return void this.#answerUnreachable(at)
     if (!decrementTimeToLive(view, at)) return void this.#counters.drop('ttl-expired')
-    const kind = bundleKindOf(view, offloadAt)
-    if (kind === bundleKind.none) {
+    const kind = gsoTypeOf(view, offloadAt)
+    if (kind === gsoType.none) {
       const isComplete =
         !isChecksumPartial(view, offloadAt) ||
         completeChecksum(view, at, checksumStartOf(view, offloadAt), checksumOffsetOf(view, offloadAt))
@@ -244,8 +244,8 @@ export class DataPlane {
       return
     }
     const headerBytes = bundleHeaderBytes(view, at)
-    const segmentBytes = segmentBytesOf(view, offloadAt)
-    if (headerBytes === 0 || segmentBytes === 0 || (kind !== bundleKind.tcp && kind !== bundleKind.udp)) {
+    const segmentBytes = gsoSizeOf(view, offloadAt)
+    if (headerBytes === 0 || segmentBytes === 0 || (kind !== gsoType.tcp && kind !== gsoType.udp)) {
       this.#counters.drop('not-ipv4')
       return
     }
@@ -259,12 +259,12 @@ export class DataPlane {
 
   #receive(at: number, bytes: number, sender: number): void {
     const { view } = this.#arena
-    const problem = packetProblem(view, at, bytes)
+    const problem = packetDropReason(view, at, bytes)
     if (problem !== undefined) return void this.#counters.drop(problem)
     if (this.#options.isSenderChecked) {
       const peer = lookUpPeer(this.#table, sourceOf(view, at))
       if (peer < 0 || this.#table.publicIps[peer] !== sender) {
-        this.#counters.drop(isSender(this.#table, sender) ? 'foreign-source' : 'unknown-sender')
+        this.#counters.drop(isPeerPublicIp(this.#table, sender) ? 'foreign-source' : 'unknown-sender')
         return
       }
     }
@@ -282,16 +282,16 @@ export class DataPlane {
   /** The UDP_GRO segment size of a message; 0 if it holds a single datagram. */
   #gatheredSize(index: number, message: number): number {
     const { view } = this.#arena
-    if (view.getUint32(message + messageField.controlBytes, true) < 20) return 0
+    if (view.getUint32(message + mmsghdrField.controlBytes, true) < 20) return 0
     const control = this.#controlsAt + index * datagramControlBytes
-    const isSize = view.getUint32(control + 8, true) === levelUdp && view.getUint32(control + 12, true) === udpGro
+    const isSize = view.getUint32(control + 8, true) === solUdp && view.getUint32(control + 12, true) === udpGro
     return isSize ? view.getUint32(control + 16, true) : 0
   }
 
   #resetMessage(message: number): void {
     const { view } = this.#arena
-    view.setUint32(message + messageField.nameBytes, socketAddressBytes, true)
-    view.setUint32(message + messageField.controlBytes, datagramControlBytes, true)
-    view.setUint32(message + messageField.flags, 0, true)
+    view.setUint32(message + mmsghdrField.nameBytes, sockaddrBytes, true)
+    view.setUint32(message + mmsghdrField.controlBytes, datagramControlBytes, true)
+    view.setUint32(message + mmsghdrField.flags, 0, true)
   }
 }

@@ -2,7 +2,7 @@
  * Batches outgoing packets into one `sendmmsg` call. Packets of equal length to one peer share a message, which the
  * kernel splits into datagrams (UDP_SEGMENT).
  */
-import { type Arena, vectorAt } from './arena.ts'
+import { type Arena, iovecAt } from './arena.ts'
 import type { CounterBlock } from './counters.ts'
 import {
   controlBytes,
@@ -12,14 +12,14 @@ import {
   EIO,
   EMSGSIZE,
   EOPNOTSUPP,
-  levelUdp,
-  messageBytes,
-  messageField,
+  mmsghdrBytes,
+  mmsghdrField,
   pollOut,
-  type System,
-  socketAddressBytes,
+  type Syscalls,
+  sockaddrBytes,
+  solUdp,
   udpSegment,
-} from './system.ts'
+} from './syscalls.ts'
 
 /** The maximum number of segments in one message (UDP_MAX_SEGMENTS before Linux 6.9). */
 const segmentsMax = 64
@@ -34,7 +34,7 @@ const waitsMax = 4
 const waitMs = 2
 
 export class DatagramSender {
-  readonly #system: System
+  readonly #system: Syscalls
   readonly #arena: Arena
   readonly #counters: CounterBlock
   readonly #socket: number
@@ -53,13 +53,13 @@ export class DatagramSender {
   #openPeer = -1
   #openSize = 0
 
-  constructor(system: System, arena: Arena, counters: CounterBlock, socket: number, isSegmenting: boolean) {
+  constructor(system: Syscalls, arena: Arena, counters: CounterBlock, socket: number, isSegmenting: boolean) {
     this.#system = system
     this.#arena = arena
     this.#counters = counters
     this.#socket = socket
     this.#isSegmenting = isSegmenting
-    this.#messagesAt = arena.take(messagesMax * messageBytes)
+    this.#messagesAt = arena.take(messagesMax * mmsghdrBytes)
     this.#vectorsAt = arena.take(vectorsMax * 16)
     this.#controlsAt = arena.take(messagesMax * controlBytes)
     this.#slotsAt = arena.take(slotsMax * slotBytes)
@@ -67,9 +67,9 @@ export class DatagramSender {
     for (let index = 0; index < messagesMax; index += 1) {
       const control = this.#controlsAt + index * controlBytes
       arena.view.setUint32(control, 18, true)
-      arena.view.setUint32(control + 8, levelUdp, true)
+      arena.view.setUint32(control + 8, solUdp, true)
       arena.view.setUint32(control + 12, udpSegment, true)
-      arena.setPointer(this.#messagesAt + index * messageBytes + messageField.control, arena.base + control)
+      arena.setPointer(this.#messagesAt + index * mmsghdrBytes + mmsghdrField.control, arena.base + control)
     }
   }
 
@@ -124,7 +124,7 @@ export class DatagramSender {
     let waits = 0
     let next = 0
     while (next < count) {
-      const sent = this.#system.sendmmsg(this.#socket, base + this.#messagesAt + next * messageBytes, count - next, 0)
+      const sent = this.#system.sendmmsg(this.#socket, base + this.#messagesAt + next * mmsghdrBytes, count - next, 0)
       this.#counters.add('socketWrites', 1)
       if (sent > 0) {
         for (const end = next + sent; next < end; next += 1)
@@ -142,7 +142,7 @@ export class DatagramSender {
         for (; next < count; next += 1) this.#counters.drop('queue-full', this.#segments[next] ?? 0)
         break
       }
-      const isCut = view.getUint32(this.#messagesAt + next * messageBytes + messageField.controlBytes, true) > 0
+      const isCut = view.getUint32(this.#messagesAt + next * mmsghdrBytes + mmsghdrField.controlBytes, true) > 0
       if (isCut && isSegmentationError(errno)) {
         // If the device lacks segmentation offload, stop using it. For other errors, send only this message packet by
         // packet.
@@ -161,11 +161,11 @@ export class DatagramSender {
     if (this.#messages === messagesMax || this.#vectors + 2 > vectorsMax) this.#flushKeepingSlots()
     const arena = this.#arena
     const index = this.#messages
-    const at = this.#messagesAt + index * messageBytes
-    arena.setPointer(at + messageField.name, this.#peerAddresses + peer * socketAddressBytes)
-    arena.view.setUint32(at + messageField.nameBytes, socketAddressBytes, true)
-    arena.setPointer(at + messageField.vectors, arena.base + vectorAt(this.#vectorsAt, this.#vectors))
-    arena.view.setUint32(at + messageField.vectorCount, 0, true)
+    const at = this.#messagesAt + index * mmsghdrBytes
+    arena.setPointer(at + mmsghdrField.name, this.#peerAddresses + peer * sockaddrBytes)
+    arena.view.setUint32(at + mmsghdrField.nameBytes, sockaddrBytes, true)
+    arena.setPointer(at + mmsghdrField.vectors, arena.base + iovecAt(this.#vectorsAt, this.#vectors))
+    arena.view.setUint32(at + mmsghdrField.vectorCount, 0, true)
     this.#segments[index] = 0
     this.#bytes[index] = 0
     this.#messages = index + 1
@@ -183,36 +183,36 @@ export class DatagramSender {
   }
 
   #push(at: number, bytes: number): void {
-    this.#arena.setVector(vectorAt(this.#vectorsAt, this.#vectors), at, bytes)
+    this.#arena.setVector(iovecAt(this.#vectorsAt, this.#vectors), at, bytes)
     this.#vectors += 1
-    const count = this.#messagesAt + (this.#messages - 1) * messageBytes + messageField.vectorCount
+    const count = this.#messagesAt + (this.#messages - 1) * mmsghdrBytes + mmsghdrField.vectorCount
     this.#arena.view.setUint32(count, this.#arena.view.getUint32(count, true) + 1, true)
   }
 
   #finish(index: number): void {
-    const at = this.#messagesAt + index * messageBytes
+    const at = this.#messagesAt + index * mmsghdrBytes
     const isSegmented = (this.#segments[index] ?? 0) > 1
-    this.#arena.view.setUint32(at + messageField.controlBytes, isSegmented ? controlBytes : 0, true)
+    this.#arena.view.setUint32(at + mmsghdrField.controlBytes, isSegmented ? controlBytes : 0, true)
   }
 
   /** Sends the packets of one message one by one, by narrowing the message to each of them in turn. */
   #sendSingly(index: number): void {
     const { view, base } = this.#arena
-    const at = this.#messagesAt + index * messageBytes
+    const at = this.#messagesAt + index * mmsghdrBytes
     const size = view.getUint16(this.#controlsAt + index * controlBytes + 16, true)
-    const vectors = view.getUint32(at + messageField.vectorCount, true)
-    const firstVector = (view.getUint32(at + messageField.vectors, true) - ((base + this.#vectorsAt) >>> 0)) >>> 4
-    view.setUint32(at + messageField.controlBytes, 0, true)
+    const vectors = view.getUint32(at + mmsghdrField.vectorCount, true)
+    const firstVector = (view.getUint32(at + mmsghdrField.vectors, true) - ((base + this.#vectorsAt) >>> 0)) >>> 4
+    view.setUint32(at + mmsghdrField.controlBytes, 0, true)
     for (let vector = 0; vector < vectors; ) {
-      const start = vectorAt(this.#vectorsAt, firstVector + vector)
+      const start = iovecAt(this.#vectorsAt, firstVector + vector)
       let bytes = 0
       let taken = 0
       while (bytes < size && vector + taken < vectors) {
         bytes += this.#arena.vectorLength(start + taken * 16)
         taken += 1
       }
-      this.#arena.setPointer(at + messageField.vectors, base + start)
-      view.setUint32(at + messageField.vectorCount, taken, true)
+      this.#arena.setPointer(at + mmsghdrField.vectors, base + start)
+      view.setUint32(at + mmsghdrField.vectorCount, taken, true)
       const sent = this.#system.sendmmsg(this.#socket, base + at, 1, 0)
       this.#counters.add('socketWrites', 1)
       if (sent > 0) this.#countSent(1, bytes)

@@ -1,21 +1,21 @@
 /** Writes received packets to the TUN device, merging consecutive packets of a flow into one bundle. */
-import { type Arena, vectorAt } from './arena.ts'
-import { Bundle, bundlePacketsMax } from './bundle.ts'
+import { type Arena, iovecAt } from './arena.ts'
+import { bundlePacketsMax, GroBundle } from './bundle.ts'
 import type { CounterBlock } from './counters.ts'
 import { totalBytesOf } from './ip-packet.ts'
-import { offloadBytes } from './offload.ts'
-import { EAGAIN, EINTR, EINVAL, pollOut, type System } from './system.ts'
+import { vnetHeaderBytes } from './offload.ts'
+import { EAGAIN, EINTR, EINVAL, pollOut, type Syscalls } from './syscalls.ts'
 
 const waitsMax = 4
 const waitMs = 1
 
 export class DeviceWriter {
-  readonly #system: System
+  readonly #system: Syscalls
   readonly #arena: Arena
   readonly #counters: CounterBlock
   readonly #device: number
   readonly #isBundling: boolean
-  readonly #bundle: Bundle
+  readonly #bundle: GroBundle
   readonly #vectorsAt: number
   readonly #plainAt: number
   readonly #headerAt: number
@@ -24,7 +24,7 @@ export class DeviceWriter {
   #waits = 0
 
   constructor(
-    system: System,
+    system: Syscalls,
     arena: Arena,
     counters: CounterBlock,
     device: number,
@@ -35,10 +35,10 @@ export class DeviceWriter {
     this.#counters = counters
     this.#device = device
     this.#isBundling = bundling.isTcp
-    this.#bundle = new Bundle(arena.view, bundling.isUdp)
+    this.#bundle = new GroBundle(arena.view, bundling.isUdp)
     this.#vectorsAt = arena.take((bundlePacketsMax + 2) * 16)
-    this.#plainAt = arena.take(offloadBytes)
-    this.#headerAt = arena.take(offloadBytes + 128)
+    this.#plainAt = arena.take(vnetHeaderBytes)
+    this.#headerAt = arena.take(vnetHeaderBytes + 128)
     this.#pollAt = arena.takePollEntries([device], pollOut)
   }
 
@@ -49,7 +49,7 @@ export class DeviceWriter {
       if (this.#isBundling && bundle.append(at)) {
         this.#packets[bundle.packets - 1] = at
         const payloadAt = at + bundle.headerBytes
-        this.#arena.setVector(vectorAt(this.#vectorsAt, bundle.packets), payloadAt, bundle.lastPayloadBytes)
+        this.#arena.setVector(iovecAt(this.#vectorsAt, bundle.packets), payloadAt, bundle.lastPayloadBytes)
         return
       }
       this.#write()
@@ -66,8 +66,8 @@ export class DeviceWriter {
 
   /** Writes one packet at once, bypassing the pending bundle. */
   writeAlone(at: number, bytes: number): boolean {
-    this.#arena.setVector(this.#vectorsAt, this.#plainAt, offloadBytes)
-    this.#arena.setVector(vectorAt(this.#vectorsAt, 1), at, bytes)
+    this.#arena.setVector(this.#vectorsAt, this.#plainAt, vnetHeaderBytes)
+    this.#arena.setVector(iovecAt(this.#vectorsAt, 1), at, bytes)
     return this.#writeVectors(2, 1) === 0
   }
 
@@ -79,9 +79,9 @@ export class DeviceWriter {
     const first = this.#packets[0] ?? 0
     if (count === 1) return void this.#writePacket(first)
     bundle.writeHeader(arena.view, this.#headerAt)
-    arena.setVector(this.#vectorsAt, this.#headerAt, offloadBytes + bundle.headerBytes)
+    arena.setVector(this.#vectorsAt, this.#headerAt, vnetHeaderBytes + bundle.headerBytes)
     const payloadAt = first + bundle.headerBytes
-    arena.setVector(vectorAt(this.#vectorsAt, 1), payloadAt, totalBytesOf(arena.view, first) - bundle.headerBytes)
+    arena.setVector(iovecAt(this.#vectorsAt, 1), payloadAt, totalBytesOf(arena.view, first) - bundle.headerBytes)
     const errno = this.#writeVectors(count + 1, 0)
     if (errno === 0) {
       let bytes = 0

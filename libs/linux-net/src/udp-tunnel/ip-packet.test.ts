@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { makePacket, viewOf } from '../../test/packets.ts'
-import { packetProblem } from './ip-packet.ts'
+import { packetDropReason } from './ip-packet.ts'
 
 const packet = makePacket({ payload: new Uint8Array(100) })
 const changed = (at: number, value: number): Uint8Array => {
@@ -19,10 +19,10 @@ it.each([
   ['IPv6', changed(0, 0x60), 'not-ipv4'],
   ['a header of 16 bytes', changed(0, 0x44), 'not-ipv4'],
   ['a packet shorter than its header', changed(3, 19), 'not-ipv4'],
-])('%s', (_, bytes, problem) => expect(packetProblem(viewOf(bytes), 0, bytes.length)).toBe(problem))
+])('%s', (_, bytes, problem) => expect(packetDropReason(viewOf(bytes), 0, bytes.length)).toBe(problem))
 
 it('takes any bytes without a throw', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => void packetProblem(viewOf(bytes), 0, bytes.length)),
+    fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => void packetDropReason(viewOf(bytes), 0, bytes.length)),
   )
 })

@@ -20,7 +20,7 @@ export const fragmentOf = (view: DataView, at: number): number => view.getUint16
  * Validates an IPv4 packet, and returns the drop reason if it is invalid. After it passes, all header fields are in
  * bounds.
  */
-export function packetProblem(view: DataView, at: number, length: number): UdpTunnelDropReason | undefined {
+export function packetDropReason(view: DataView, at: number, length: number): UdpTunnelDropReason | undefined {
   if (length < ipHeaderBytesMin) return 'truncated'
   if (view.getUint8(at) >>> 4 !== 4) return 'not-ipv4'
   const headerBytes = headerBytesOf(view, at)

@@ -5,26 +5,26 @@
  */
 
 /** The size of the header. */
-export const offloadBytes = 10
+export const vnetHeaderBytes = 10
 
 const needsChecksum = 1
 /** `gso_type` without its ECN bit. */
-export const bundleKind = { none: 0, tcp: 1, udp: 5 } as const
+export const gsoType = { none: 0, tcp: 1, udp: 5 } as const
 const ecnBit = 0x80
 
 /** Whether the TCP or UDP checksum is partial: it covers only the pseudo header. */
 export const isChecksumPartial = (view: DataView, at: number): boolean => (view.getUint8(at) & needsChecksum) !== 0
-/** The `gso_type`: one of `bundleKind`, or a type that was never enabled. */
-export const bundleKindOf = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
+/** The `gso_type`: one of `gsoType`, or a type that was never enabled. */
+export const gsoTypeOf = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
 /** The payload bytes of each packet of a bundle but the last. */
-export const segmentBytesOf = (view: DataView, at: number): number => view.getUint16(at + 4, true)
+export const gsoSizeOf = (view: DataView, at: number): number => view.getUint16(at + 4, true)
 /** `csum_start`: the offset in the packet at which the checksum starts. */
 export const checksumStartOf = (view: DataView, at: number): number => view.getUint16(at + 6, true)
 /** `csum_offset`: the offset of the checksum field from `csum_start`. */
 export const checksumOffsetOf = (view: DataView, at: number): number => view.getUint16(at + 8, true)
 
 /** Writes the header of a bundle with a partial checksum. Offsets count from the packet's first byte. */
-export function writeBundleOffload(
+export function writeGsoHeader(
   view: DataView,
   at: number,
   kind: number,

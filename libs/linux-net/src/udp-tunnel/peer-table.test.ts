@@ -1,7 +1,7 @@
 import { parseIp4, parseNet4 } from '@cluster/subnet'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { buildPeerTable, findBadPeer, isSender, lookUpPeer } from './peer-table.ts'
+import { buildPeerTable, findBadPeer, isPeerPublicIp, lookUpPeer } from './peer-table.ts'
 
 const address = (text: string): number => parseIp4(text) ?? Number.NaN
 
@@ -62,8 +62,8 @@ describe('isSender', () => {
     ['10.78.0.1', false],
     ['10.78.0.3', false],
     ['255.0.0.0', false],
-  ])('%s sends: %s', (text, isKnown) => expect(isSender(table, address(text))).toBe(isKnown))
-  it('is nobody in an empty table', () => expect(isSender(buildPeerTable([], 1), 0)).toBe(false))
+  ])('%s sends: %s', (text, isKnown) => expect(isPeerPublicIp(table, address(text))).toBe(isKnown))
+  it('is nobody in an empty table', () => expect(isPeerPublicIp(buildPeerTable([], 1), 0)).toBe(false))
 })
 
 it.each(['', '1.2.3', '1.2.3.4.5', '1.2.3.256', '1.2.3.x', '::1'])('%j is no address', (text) =>

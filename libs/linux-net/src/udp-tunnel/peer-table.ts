@@ -2,7 +2,7 @@
  * Longest-prefix match from an address to a peer. Nested prefixes are flattened into disjoint ranges for a binary
  * search. The table consists of typed arrays, which are cheap to send to the worker thread.
  */
-import { parseIp4, parseNet4, size4 } from '@cluster/subnet'
+import { addressCount4, parseIp4, parseNet4 } from '@cluster/subnet'
 import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
 /** Addresses are unsigned 32-bit numbers. */
@@ -45,7 +45,7 @@ export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: num
   for (const { ip: first, length, peer } of prefixes) {
     closeUntil(first)
     begin(first, peer)
-    open.push({ end: first + size4(length), peer })
+    open.push({ end: first + addressCount4(length), peer })
   }
   closeUntil(2 ** 32)
   const inSpace = ranges.filter(({ start }) => start < 2 ** 32)
@@ -65,7 +65,7 @@ export function lookUpPeer({ starts, peers }: PeerTable, address: number): numbe
 }
 
 /** Whether any peer has this public address. */
-export function isSender({ senders }: PeerTable, address: number): boolean {
+export function isPeerPublicIp({ senders }: PeerTable, address: number): boolean {
   return senders[lastAtMost(senders, address)] === address
 }
 

@@ -8,10 +8,10 @@ import { CounterBlock } from './counters.ts'
 import { DataPlane } from './data-plane.ts'
 import { generationIndex, stopIndex, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
 import { buildPeerTable, type PeerTable } from './peer-table.ts'
-import { loadSystem } from './system.ts'
+import { loadSyscalls } from './syscalls.ts'
 
 async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMessage) => void): Promise<void> {
-  const system = await loadSystem()
+  const system = await loadSyscalls()
   const { isBundling, isSenderChecked, address } = data
   const socket = system.openSocket(data.bind.address, data.bind.port, isBundling)
   try {

@@ -2,7 +2,7 @@
 
 import { userInfo } from 'node:os'
 import { expandSpecifiers, type SpecifierContext } from '@cluster/unit-file'
-import { readTextOrEmpty } from '../attempt.ts'
+import { readTextOrEmpty } from '../best-effort.ts'
 
 type Database = 'passwd' | 'group'
 
@@ -47,7 +47,7 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
 }
 
 /** Like `accountProblem`, for a value that may contain specifiers such as `%u` or `%i`. */
-export const accountProblemOf =
+export const createAccountCheck =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {
     const expanded = expandSpecifiers(unitName, value, context)

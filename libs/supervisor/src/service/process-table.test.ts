@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isAlive, listProcesses, membersOf, type ProcessEntry, readProcess } from './process-table.ts'
+import { isAlive, listProcesses, type ProcessEntry, processesOfUnit, readProcess } from './process-table.ts'
 
 const entry = (pid: number, parentPid: number, session: number, startTicks = pid): ProcessEntry => ({
   pid,
@@ -24,16 +24,23 @@ it('this process is there, and knows its own name', () => {
 it('members are found by session, by parent, and by invocation', () => {
   const processes = [entry(10, 1, 10), entry(11, 10, 10), entry(20, 11, 20), entry(30, 1, 30), entry(40, 1, 40)]
   const invocationOf = (pid: number): string | undefined => (pid === 30 ? 'mine' : undefined)
-  const members = membersOf(processes, { leaders: [{ pid: 10, startTicks: 10 }], invocationId: 'mine' }, invocationOf)
+  const members = processesOfUnit(
+    processes,
+    { leaders: [{ pid: 10, startTicks: 10 }], invocationId: 'mine' },
+    invocationOf,
+  )
   expect(pidsOf(members)).toEqual([10, 11, 20, 30])
 })
 
 it('a session whose number another process got is not ours any more', () => {
   const processes = [entry(10, 1, 10, 999), entry(11, 10, 10)]
-  expect(membersOf(processes, { leaders: [{ pid: 10, startTicks: 10 }], invocationId: undefined })).toEqual([])
+  expect(processesOfUnit(processes, { leaders: [{ pid: 10, startTicks: 10 }], invocationId: undefined })).toEqual([])
 })
 
 it('what is left of a session without its leader still counts', () => {
-  const members = membersOf([entry(11, 1, 10)], { leaders: [{ pid: 10, startTicks: 10 }], invocationId: undefined })
+  const members = processesOfUnit([entry(11, 1, 10)], {
+    leaders: [{ pid: 10, startTicks: 10 }],
+    invocationId: undefined,
+  })
   expect(pidsOf(members)).toEqual([11])
 })

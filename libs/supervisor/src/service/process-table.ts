@@ -4,7 +4,7 @@
  */
 
 import { readdirSync } from 'node:fs'
-import { readTextOrEmpty } from '../attempt.ts'
+import { readTextOrEmpty } from '../best-effort.ts'
 
 export type ProcessEntry = {
   readonly pid: number
@@ -57,7 +57,7 @@ export type ProcessSelector = {
  *
  * A process that left its session, lost its parent and cleared its environment is not found.
  */
-export function membersOf(
+export function processesOfUnit(
   processes: readonly ProcessEntry[],
   { leaders, invocationId }: ProcessSelector,
   invocationOf: (pid: number) => string | undefined = readInvocationId,

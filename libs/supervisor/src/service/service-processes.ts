@@ -8,8 +8,8 @@ import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
 import type { ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
-import { orUndefined } from '../attempt.ts'
-import { isAlive, listProcesses, membersOf, type ProcessIdentity, readProcess } from './process-table.ts'
+import { orUndefined } from '../best-effort.ts'
+import { isAlive, listProcesses, type ProcessIdentity, processesOfUnit, readProcess } from './process-table.ts'
 import {
   type ProcessRole,
   type ServiceEffect,
@@ -209,7 +209,7 @@ type KillEffect = Extract<ServiceEffect, { type: 'kill' }>
 type Tracked = Pick<ServiceSnapshot, 'state' | 'leaders'>
 
 const members = ({ state, leaders }: Tracked) =>
-  membersOf(listProcesses(), { leaders, invocationId: state.invocationId })
+  processesOfUnit(listProcesses(), { leaders, invocationId: state.invocationId })
 
 /** Signals the processes, and tells whether there were any. */
 function signalService(

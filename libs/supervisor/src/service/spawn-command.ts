@@ -16,7 +16,7 @@ import {
   parseEnvironmentFile,
 } from '@cluster/unit-file'
 import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager'
-import { isExecutable } from '../attempt.ts'
+import { isExecutable } from '../best-effort.ts'
 import { type Account, findAccount } from './accounts.ts'
 import { type ProcessIdentity, readProcess } from './process-table.ts'
 import type { ProcessExit } from './service-state.ts'

@@ -11,10 +11,10 @@ import {
   continueAllocation,
   describeSubnet,
   encodeAttributes,
+  flannel09Policy,
   formatNet6,
   isFinished,
   type ListedLease,
-  originalPolicy,
   parseIp4,
   parseNet4,
   parseNet6,
@@ -122,7 +122,7 @@ function runAllocation(
       ? {}
       : { previous: { ...(v4 === undefined ? {} : { v4 }), ...(v6 === undefined ? {} : { v6 }) } }
   const store = createStore(recorded, random)
-  let allocation: Allocation = beginAllocation({ config: reading.value.config, publicIp, ...previous }, originalPolicy)
+  let allocation: Allocation = beginAllocation({ config: reading.value.config, publicIp, ...previous }, flannel09Policy)
   while (!isFinished(allocation)) allocation = continueAllocation(allocation, store.answer(allocation.step), random)
   const { step } = allocation
   if (step.kind === 'acquired')

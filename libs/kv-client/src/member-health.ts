@@ -20,7 +20,7 @@ const confirmMs = 5000
  * Checks all members periodically until the signal aborts. It does not report an outage of all members; failing
  * requests do.
  */
-export async function reportMembers(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
+export async function monitorMemberHealth(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, ask, clock, random, log } = options
   if (endpoints.length < 2) return
   const away = new Set<string>()

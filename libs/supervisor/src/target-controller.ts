@@ -1,7 +1,7 @@
-/** The `UnitRun` of targets and slices, which are active or inactive and have no processes. */
-import { newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
+/** The `UnitController` of targets and slices, which are active or inactive and have no processes. */
+import { type ControllerContext, newInvocationId, type UnitController } from './unit-controller.ts'
 
-export function createTargetRun({ onChange }: Pick<RunContext, 'onChange'>): UnitRun {
+export function createTargetController({ onChange }: Pick<ControllerContext, 'onChange'>): UnitController {
   let isUp = false
   let invocationId: string | undefined
   const turn = (up: boolean): void => {

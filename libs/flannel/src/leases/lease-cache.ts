@@ -15,7 +15,7 @@ import {
 import { readStoredLease } from './stored-lease.ts'
 
 /** A parsed lease, with its addresses preformatted. */
-export type KnownLease = {
+export type CachedLease = {
   /** The last segment of the lease's key: `10.5.34.0-24`. */
   readonly key: string
   readonly subnet: Subnet
@@ -46,7 +46,7 @@ const afterLossMs = 30_000
 /** The valid leases and the invalid keys below `subnets`. */
 export type LeaseCache = {
   /** The leases, by the last segment of their key. This is the live map, which `read` changes. */
-  readonly leases: ReadonlyMap<string, KnownLease>
+  readonly leases: ReadonlyMap<string, CachedLease>
   readonly junk: ReadonlyMap<Key, InvalidKey>
   /**
    * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, the store has
@@ -67,7 +67,7 @@ export type LeaseCache = {
 /** Creates an empty cache for the leases below `subnets`. */
 export function createLeaseCache(subnets: Key): LeaseCache {
   const seen = new Map<Key, KvEntry>()
-  const leases = new Map<string, KnownLease>()
+  const leases = new Map<string, CachedLease>()
   const junk = new Map<Key, InvalidKey>()
   /** The leases that the store has lost, by short key, with the end of their grace period. */
   const lost = new Map<string, number>()
@@ -80,7 +80,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
   }
 
   /** Whether a new lease overlaps the subnet of a lost one, or has its public address. */
-  const isContradicted = (key: string, news: readonly KnownLease[]): boolean => {
+  const isContradicted = (key: string, news: readonly CachedLease[]): boolean => {
     const old = leases.get(key)
     return (
       old !== undefined &&
@@ -105,7 +105,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
       let changed = false
       let lostNow = 0
       const newJunk: InvalidKey[] = []
-      const news: KnownLease[] = []
+      const news: CachedLease[] = []
       const isLoss = isOtherStore || areAllGone(entries)
       for (const [key, entry] of entries) {
         const before = seen.get(key)
@@ -166,7 +166,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
   }
 }
 
-type Times = Pick<KnownLease, 'readMonotonicMs' | 'ttlSeconds'>
+type Times = Pick<CachedLease, 'readMonotonicMs' | 'ttlSeconds'>
 
 /** Whole seconds until the lease expires, negative after that; `undefined` for a reservation. */
 export const expiresInSeconds = (lease: Times, monotonicMs: number): number | undefined =>

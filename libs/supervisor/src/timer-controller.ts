@@ -5,16 +5,16 @@ import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
 import { initialSavedState, type SavedState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
-import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
+import { bootMs, type ControllerContext, newInvocationId, type UnitController } from './unit-controller.ts'
 
-export type TimerRun = UnitRun & {
+export type TimerController = UnitController & {
   /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
   readonly unitEnded: (unit: string) => void
   /** Arms the timer after all units are adopted, because the next elapse may depend on their timestamps. */
   readonly resume: () => void
 }
 
-export type TimerContext = RunContext & {
+export type TimerContext = ControllerContext & {
   /** When the supervisor started. */
   readonly startupMs: number
   readonly random: Random
@@ -28,7 +28,7 @@ export type TimerContext = RunContext & {
 
 type TimerDefinition = Extract<UnitDefinition, { readonly kind: 'timer' }>['timer']
 
-export function createTimerRun(context: TimerContext): TimerRun {
+export function createTimerController(context: TimerContext): TimerController {
   const { log, onChange, onDetail, random } = context
   let timer: TimerDefinition | undefined
   let state = initialSavedState.timer

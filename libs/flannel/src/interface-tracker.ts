@@ -2,12 +2,12 @@
 
 import type { NetworkState } from '@cluster/linux-net/state'
 import { createTrigger } from '@cluster/prelude'
-import { checkExternal } from './await-start.ts'
+import { validateInterface } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
 import type { NetworkContext } from './membership.ts'
 
-export type ExternalFollower = {
+export type InterfaceTracker = {
   readonly external: () => ExternalInterface
   /** Compares the interface with the observed kernel state, and schedules a new search if they differ. */
   readonly look: (state: NetworkState) => void
@@ -25,7 +25,7 @@ type ExternalFollowerOptions = Pick<NetworkContext, 'findExternal' | 'clock'> & 
   readonly events: Pick<FlannelEvents, 'externalChanged' | 'externalMissing'>
 }
 
-export function createExternalFollower(options: ExternalFollowerOptions): ExternalFollower {
+export function createInterfaceTracker(options: ExternalFollowerOptions): InterfaceTracker {
   const { first, findExternal, check, onChange, intervalMs, clock, events } = options
   const trigger = createTrigger(clock)
   let external = first
@@ -33,7 +33,7 @@ export function createExternalFollower(options: ExternalFollowerOptions): Extern
   let isMissing = false
 
   async function search(signal: AbortSignal): Promise<void> {
-    const found = checkExternal(await findExternal(signal))
+    const found = validateInterface(await findExternal(signal))
     if (isSame(found, external)) return
     await check(found, signal)
     const before = external

@@ -8,7 +8,7 @@ import { isClusterError } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { abortedError } from '../errors.ts'
-import { type Attempt, allEndpointsFailed, failOver } from '../failover.ts'
+import { allEndpointsFailed, type EndpointAttempt, failOver } from '../failover.ts'
 import { answerSizeBytesMax } from '../limits.ts'
 import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'
 import { authenticate, range } from './messages.ts'
@@ -27,10 +27,10 @@ const retryDelayMs = 200
 /** etcd closes the connection if it is pinged more often than every 5 s. */
 const keepAliveMs = 6000
 
-export type Members = ReturnType<typeof createMembers>
+export type ClusterClient = ReturnType<typeof createClusterClient>
 
 /** Creates the gRPC clients of a cluster's members on demand. Dispose of the result to close them. */
-export function createMembers(context: ClientContext) {
+export function createClusterClient(context: ClientContext) {
   const { endpoints, username, password, requestTimeoutMs, clock, random, log } = context
   const clients = new Map<Endpoint, GrpcClient>()
   let token: Promise<string | undefined> | undefined
@@ -84,7 +84,7 @@ export function createMembers(context: ClientContext) {
       const { signal } = options
       const startedMs = clock.monotonicMs()
       let hasLoggedIn = false
-      const attempt = async (endpoint: Endpoint): Promise<Attempt<Out, ClassifiedFailure>> => {
+      const attempt = async (endpoint: Endpoint): Promise<EndpointAttempt<Out, ClassifiedFailure>> => {
         if (signal?.aborted === true) throw abortedError()
         const client = clientOf(endpoint)
         let usedToken: typeof token

@@ -1,8 +1,8 @@
 import { noRelations } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { initialSavedState } from './saved-state.ts'
-import { createTimerRun } from './timer-run.ts'
-import { bootMs } from './unit-run.ts'
+import { createTimerController } from './timer-controller.ts'
+import { bootMs } from './unit-controller.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime'] }))
 afterEach(() => void vi.useRealTimers())
@@ -10,7 +10,7 @@ afterEach(() => void vi.useRealTimers())
 /** A timer that starts a.service ten seconds after it has ended, at first after one second. */
 function startTimer({ isIdle = false, isRefused = false } = {}) {
   const started: string[] = []
-  const run = createTimerRun({
+  const run = createTimerController({
     name: 'a.timer',
     log: { write: () => undefined, say: () => undefined, close: () => undefined },
     onChange: () => undefined,

@@ -1,7 +1,7 @@
 import { type Logger, seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { reportMembers } from './report-members.ts'
+import { monitorMemberHealth } from './member-health.ts'
 
 function start(endpoints: readonly string[]) {
   const clock = createManualClock()
@@ -13,7 +13,7 @@ function start(endpoints: readonly string[]) {
     if (down.has(endpoint)) throw new Error('it is off')
   }
   const stop = new AbortController()
-  const ended = reportMembers({ endpoints, ask, clock, random: seededRandom(1), log }, stop.signal)
+  const ended = monitorMemberHealth({ endpoints, ask, clock, random: seededRandom(1), log }, stop.signal)
   return { clock, lines, down, stop, ended }
 }
 

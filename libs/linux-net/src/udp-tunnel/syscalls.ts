@@ -9,8 +9,8 @@ import { LinuxNetError, type LinuxNetErrorCode } from '../errors.ts'
 export const { EAGAIN, EINTR, EINVAL, EIO, EMSGSIZE, EOPNOTSUPP } = constants.errno
 
 /** The bytes of a `struct mmsghdr`, and where its fields are. */
-export const messageBytes = 64
-export const messageField = {
+export const mmsghdrBytes = 64
+export const mmsghdrField = {
   name: 0,
   nameBytes: 8,
   vectors: 16,
@@ -22,24 +22,24 @@ export const messageField = {
   moved: 56,
 } as const
 /** The bytes of a `struct iovec`: pointer, then length. */
-export const vectorBytes = 16
+export const iovecBytes = 16
 /** The bytes of a `struct sockaddr_in`: family, port, address. */
-export const socketAddressBytes = 16
+export const sockaddrBytes = 16
 export const familyIpv4 = 2
 /** The padded size of a `struct cmsghdr` with one integer. */
 export const controlBytes = 24
-export const levelUdp = 17
+export const solUdp = 17
 export const udpSegment = 103
 export const udpGro = 104
 export const messageTruncated = 0x20
 export const pollIn = 1
 export const pollOut = 4
-export const pollFailed = 0x38
+export const pollErrorMask = 0x38
 /** The bytes of a `struct pollfd`: descriptor, events asked for, events found. */
-export const pollBytes = 8
+export const pollfdBytes = 8
 
 /** The system calls of the data plane. Pointers and lengths are numbers. A failed call returns -1 and sets `errno`. */
-export type System = {
+export type Syscalls = {
   readonly errno: () => number
   readonly addressOf: (bytes: Uint8Array) => number
   readonly read: (descriptor: number, pointer: number, bytes: number) => number
@@ -50,15 +50,15 @@ export type System = {
 }
 
 /** The data plane's system calls, plus those that open its descriptors. */
-export type TunnelSystem = System & {
+export type TunnelSyscalls = Syscalls & {
   /** Creates an eventfd. */
   readonly createWake: () => number
-  readonly openDevice: (name: string, isBundling: boolean) => Device
+  readonly openDevice: (name: string, isBundling: boolean) => TunDevice
   readonly openSocket: (address: number, port: number, isBundling: boolean) => { descriptor: number; port: number }
   readonly close: (descriptor: number) => void
 }
 
-export type Device = {
+export type TunDevice = {
   readonly descriptor: number
   readonly name: string
   /** Whether the kernel gives and takes bundles of UDP packets (Linux 6.2). */
@@ -88,7 +88,7 @@ const socketBufferBytes = 4 * 2 ** 20
  * Loads the C library's functions.
  * Errors: `linux-net/ffi-unavailable` where this host cannot.
  */
-export async function loadSystem(): Promise<TunnelSystem> {
+export async function loadSyscalls(): Promise<TunnelSyscalls> {
   if (!architectures.includes(process.arch)) {
     throw unavailable(
       `the udp tunnel knows the kernel's structures on ${architectures.join(', ')}, not ${process.arch}`,
@@ -165,16 +165,16 @@ export async function loadSystem(): Promise<TunnelSystem> {
       for (const option of [sendBufferForced, receiveBufferForced]) {
         setOption(descriptor, levelSocket, option, addressOfNumber(socketBufferBytes), 4)
       }
-      if (isBundling) setOption(descriptor, levelUdp, udpGro, addressOfNumber(1), 4)
-      const bytes = new Uint8Array(socketAddressBytes)
+      if (isBundling) setOption(descriptor, solUdp, udpGro, addressOfNumber(1), 4)
+      const bytes = new Uint8Array(sockaddrBytes)
       const view = new DataView(bytes.buffer)
       writeSocketAddress(view, 0, address, port)
-      if (bind(descriptor, addressOf(bytes), socketAddressBytes) < 0) {
+      if (bind(descriptor, addressOf(bytes), sockaddrBytes) < 0) {
         const error = failure('linux-net/udp-socket', `cannot listen on UDP port ${port}`, hint)
         close(descriptor)
         throw error
       }
-      nameOf(descriptor, addressOf(bytes), addressOfNumber(socketAddressBytes))
+      nameOf(descriptor, addressOf(bytes), addressOfNumber(sockaddrBytes))
       return { descriptor, port: view.getUint16(2) }
     },
   }

@@ -10,17 +10,17 @@ import {
   type Ip6,
   type Net4,
   type Net6,
-  net4,
   parseIp4,
   parseIp6,
   parseNet4,
   parseNet6,
   toIp6,
+  toNet4,
   unsetIp4,
 } from './ip-net.ts'
 import { findJsonFault, lineAndColumn } from './json-fault.ts'
-import { isTooDeep, jsonDepthMax, jsonMembers, knownMembers, nameAmong, parseJson } from './json-text.ts'
-import { unquoted } from './lease.ts'
+import { isTooDeep, jsonDepthMax, jsonMembers, knownJsonMembers, matchFieldName, parseJson } from './json-text.ts'
+import { stripQuotes } from './lease.ts'
 
 /** Why a network configuration is invalid. */
 export type ConfigProblem = {
@@ -48,7 +48,7 @@ export type ProfileRules = {
 }
 
 /** The settings of one address family as written; length 0 and address 0 mean "not set". */
-export type FamilyMembers<Net, Ip> = {
+export type FamilyFields<Net, Ip> = {
   readonly network: Net
   readonly subnetLength: number
   readonly subnetMin: Ip
@@ -56,31 +56,31 @@ export type FamilyMembers<Net, Ip> = {
 }
 
 /** The fields of a configuration as written, before defaults and validation. */
-export type ConfigMembers = {
+export type ConfigFields = {
   readonly enableIpv4: boolean
   readonly enableIpv6: boolean
   readonly enableNftables: boolean
-  readonly ipv4: FamilyMembers<Net4, Ip4>
-  readonly ipv6: FamilyMembers<Net6 | undefined, Ip6>
+  readonly ipv4: FamilyFields<Net4, Ip4>
+  readonly ipv6: FamilyFields<Net6 | undefined, Ip6>
   readonly backendText?: string | undefined
 }
 
-const unset: ConfigMembers = {
+const unset: ConfigFields = {
   enableIpv4: true,
   enableIpv6: false,
   enableNftables: false,
-  ipv4: { network: net4(unsetIp4, 0), subnetLength: 0, subnetMin: unsetIp4, subnetMax: unsetIp4 },
+  ipv4: { network: toNet4(unsetIp4, 0), subnetLength: 0, subnetMin: unsetIp4, subnetMax: unsetIp4 },
   ipv6: { network: undefined, subnetLength: 0, subnetMin: toIp6(0n), subnetMax: toIp6(0n) },
 }
 
 /** Parses one field. An invalid address stops parsing at once; a wrong JSON type is reported only at the end. */
-type Reader = (members: ConfigMembers, text: string, name: string) => Result<ConfigMembers, ConfigProblem>
+type Reader = (members: ConfigFields, text: string, name: string) => Result<ConfigFields, ConfigProblem>
 
 const readAddress =
   (family: 'ipv4' | 'ipv6', field: 'network' | 'subnetMin' | 'subnetMax', example: string): Reader =>
   (members, text, name) => {
     const [parseNet, parseIp] = family === 'ipv4' ? [parseNet4, parseIp4] : [parseNet6, parseIp6]
-    const value = (field === 'network' ? parseNet : parseIp)(unquoted(text))
+    const value = (field === 'network' ? parseNet : parseIp)(stripQuotes(text))
     if (value === undefined) return (field === 'network' ? badCidr : badIp)(name, text, example)
     return ok({ ...members, [family]: { ...members[family], [field]: value } })
   }
@@ -122,7 +122,7 @@ const ipv6Readers: typeof readers = {
 const nftablesReaders: typeof readers = { EnableNFTables: readSwitch('enableNftables') }
 
 /** Parses the fields that the profile knows, and ignores the others. */
-export function readMembers(text: string, rules: ProfileRules): Result<ConfigMembers, ConfigProblem> {
+export function parseConfigFields(text: string, rules: ProfileRules): Result<ConfigFields, ConfigProblem> {
   if (text.length > configLengthMax) return badJson(`the configuration is longer than ${configLengthMax} characters`)
   const fault = findJsonFault(text)
   if (fault !== undefined) return badJson(`the configuration is not JSON: ${fault.text}`, fault.hint)
@@ -132,8 +132,8 @@ export function readMembers(text: string, rules: ProfileRules): Result<ConfigMem
   if (!isJsonObject(value)) return badJson('the configuration is JSON, but not an object')
   const known = { ...readers, ...(rules.ipv6 ? ipv6Readers : {}), ...(rules.nftables ? nftablesReaders : {}) }
   let members = unset
-  let wrongType: Result<ConfigMembers, ConfigProblem> | undefined
-  for (const member of knownMembers(text, Object.keys(known))) {
+  let wrongType: Result<ConfigFields, ConfigProblem> | undefined
+  for (const member of knownJsonMembers(text, Object.keys(known))) {
     const read = known[member.name]?.(members, member.text, member.name)
     if (read === undefined || read.ok) {
       members = read?.value ?? members
@@ -159,7 +159,7 @@ const settingNames = Object.keys({ ...readers, ...ipv6Readers, ...nftablesReader
  */
 export function unknownSettings(text: string): readonly string[] {
   if (text.length > configLengthMax || !isJsonObject(parseJson(text))) return []
-  const unknown = jsonMembers(text).filter(({ name }) => nameAmong(settingNames, name) === undefined)
+  const unknown = jsonMembers(text).filter(({ name }) => matchFieldName(settingNames, name) === undefined)
   const words = unknown.slice(0, unknownNamedMax).map(({ name, at }) => {
     const meant = nearestWord(name.slice(0, 100), settingNames)
     const question = meant === undefined ? '' : `: did you mean ${meant}?`
@@ -178,7 +178,7 @@ export function readBackend(
   if (value === null) return ok({ backendType: '', backend: {} })
   if (!isJsonObject(value)) return badBackend(`it must be an object, found ${excerpt(text)}`)
   let backendType = ''
-  for (const { text: typeText } of knownMembers(text, ['Type'])) {
+  for (const { text: typeText } of knownJsonMembers(text, ['Type'])) {
     const type = parseJson(typeText)
     if (typeof type === 'string') backendType = type
     else if (type !== null) return badBackend(`its Type must be a string, found ${excerpt(typeText)}`)
@@ -197,7 +197,7 @@ const badType = (name: string, found: string, expected: string): Result<never, C
 const badCidr = (name: string, found: string, example: string): Result<never, ConfigProblem> =>
   err({
     kind: 'bad-cidr',
-    message: `invalid CIDR address: ${excerpt(unquoted(found))}`,
+    message: `invalid CIDR address: ${excerpt(stripQuotes(found))}`,
     hint: `write ${name} as an address and a length, such as "${example}"`,
   })
 

@@ -4,7 +4,7 @@ import type { StateChange, UnitDefinition, UnitRuntime } from '@cluster/unit-man
 import type { SavedState } from './saved-state.ts'
 import type { UnitLog } from './unit-log.ts'
 
-export type UnitRun = {
+export type UnitController = {
   /** systemd's ActiveState and SubState. */
   readonly states: () => Pick<UnitRuntime, 'activeState' | 'subState'>
   /** Details of the current or last invocation. */
@@ -26,8 +26,8 @@ export type UnitRun = {
   readonly close: () => void
 }
 
-/** The unit's name and log, and the callbacks through which a `UnitRun` reports to the supervisor. */
-export type RunContext = {
+/** The unit's name and log, and the callbacks through which a `UnitController` reports to the supervisor. */
+export type ControllerContext = {
   readonly name: string
   readonly log: UnitLog
   /**

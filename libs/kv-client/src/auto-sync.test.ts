@@ -1,8 +1,8 @@
 import { seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
+import { autoSyncEndpoints } from './auto-sync.ts'
 import { createEndpoints } from './endpoints.ts'
-import { followMembers } from './follow-members.ts'
 
 const [a, b, c] = ['https://a:1', 'https://b:1', 'https://c:1']
 
@@ -14,7 +14,7 @@ function start(given: string, before?: string) {
   let listed: readonly string[] | undefined
   const list = async () => listed ?? Promise.reject(new Error('away'))
   const keep = async (text: string) => void kept.push(text)
-  void followMembers({ endpoints, before, keep, list, clock, random, log: silentLogger }, stop.signal)
+  void autoSyncEndpoints({ endpoints, before, keep, list, clock, random, log: silentLogger }, stop.signal)
   const after = async (members: typeof listed) => {
     listed = members
     await clock.advance(30_000)

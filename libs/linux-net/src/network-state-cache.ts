@@ -8,7 +8,7 @@ import type { Ownership } from './state/ownership.ts'
 import { isInsideAny, type Prefix, parsePrefixes } from './state/prefix.ts'
 
 /** Tracks the cached state, and decides whether a monitor event is an outside change. */
-export class KnownNetwork {
+export class NetworkStateCache {
   readonly #model: ModelNetwork
   readonly #networks: readonly Prefix[]
   readonly #ours: ReadonlySet<string>

@@ -5,17 +5,17 @@
 
 import { describeError } from '@cluster/prelude'
 import type { ClientContext } from './connect-options.ts'
-import { type Connection, fetchText } from './exchange.ts'
+import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
 
-export type KnownMembers = {
+export type SavedMemberList = {
   /** The text that `keep` saved in a previous run. */
   readonly before: string | undefined
   /** Saves the member list for the next run. Called when the list changes. */
   readonly keep: (text: string) => Promise<void>
 }
 
-type FollowMembersOptions = KnownMembers &
+type FollowMembersOptions = SavedMemberList &
   Pick<ClientContext, 'endpoints' | 'clock' | 'random' | 'log'> & {
     /** The client URLs of all members. */
     readonly list: () => Promise<readonly string[]>
@@ -24,7 +24,7 @@ type FollowMembersOptions = KnownMembers &
 const syncIntervalMs = 10_000
 
 /** Adds the members saved by the previous run at once, then polls the member list until the signal aborts. */
-export async function followMembers(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
+export async function autoSyncEndpoints(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, before = '', keep, list, clock, random, log } = options
   const given = endpoints.all
   // Use only URLs with a scheme of the configured endpoints, so that a member cannot downgrade https to http.
@@ -52,5 +52,5 @@ export async function followMembers(options: FollowMembersOptions, signal: Abort
 }
 
 /** Lists the client URLs of all members, from the preferred endpoint. */
-export const listClientUrls = async (connection: Connection, signal: AbortSignal): Promise<readonly string[]> =>
+export const listClientUrls = async (connection: V2Connection, signal: AbortSignal): Promise<readonly string[]> =>
   parseMembers(await fetchText(connection, '/v2/members', signal)).flatMap(({ clientUrls }) => clientUrls)

@@ -2,7 +2,7 @@ import { emptyState } from '@cluster/linux-net/state'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ExternalInterface } from './external.ts'
-import { createExternalFollower } from './follow-external.ts'
+import { createInterfaceTracker } from './interface-tracker.ts'
 
 const first: ExternalInterface = { device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.1', publicIp: '10.78.0.1' }
 const stateOf = ({ device, mtu, interfaceAddress }: ExternalInterface) => ({
@@ -15,7 +15,7 @@ it('looks for the link again when the machine has another picture of it, and kee
   const clock = createManualClock()
   const told: string[] = []
   let found = first
-  const link = createExternalFollower({
+  const link = createInterfaceTracker({
     first,
     findExternal: async () => {
       told.push('search')

@@ -1,5 +1,5 @@
 /** Groups values by key, keeping their order. Most keys have one value, so the first is stored without an array. */
-export class Groups<Value> {
+export class MultiMap<Value> {
   readonly #first = new Map<string, Value>()
   readonly #more = new Map<string, Value[]>()
 

@@ -7,10 +7,10 @@ import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } 
 import { runDirectory } from './saved-state.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
 import { activeStateOf, initialServiceState, type ServiceState } from './service/service-state.ts'
+import { bootMs, type ControllerContext, newInvocationId, type UnitController } from './unit-controller.ts'
 import { openUnitOutput, type UnitOutput } from './unit-output.ts'
-import { bootMs, newInvocationId, type RunContext, type UnitRun } from './unit-run.ts'
 
-export type ServiceRun = UnitRun & {
+export type ServiceController = UnitController & {
   /** Resets the start limit counter, like `systemctl reset-failed`. */
   readonly resetFailed: () => void
   readonly killAll: () => void
@@ -18,7 +18,7 @@ export type ServiceRun = UnitRun & {
   readonly reload: () => void
 }
 
-export type ServiceContext = RunContext & {
+export type ServiceContext = ControllerContext & {
   readonly directory: string
   readonly baseEnvironment: () => Environment
   /** Called before an automatic restart by `Restart=`, for which no job exists yet. */
@@ -26,7 +26,7 @@ export type ServiceContext = RunContext & {
   readonly managerLog: Logger
 }
 
-export function createServiceRun(context: ServiceContext): ServiceRun {
+export function createServiceController(context: ServiceContext): ServiceController {
   const { name, log, directory, managerLog } = context
   let service: ServiceDefinition | undefined
   let output: UnitOutput | undefined

@@ -8,27 +8,27 @@ import { formatNet4 } from '@cluster/subnet'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
-import { createExternalFollower } from './follow-external.ts'
+import { createInterfaceTracker } from './interface-tracker.ts'
 import { createFilterReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
 import { createLeaseHolder } from './leases/hold-lease.ts'
-import { attributesOf, type Membership, ownershipOf } from './membership.ts'
-import { type LocalContext, networkProblem, topologyOf } from './peers/evaluate-lease.ts'
+import { leaseAttributesOf, type Membership, ownershipOf } from './membership.ts'
+import { findNetworkOverlap, type LocalContext, topologyOf } from './peers/evaluate-lease.ts'
 import { createPeerCache } from './peers/peer-cache.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'
 
-export type Service = Awaited<ReturnType<typeof createService>>
+export type LeaseService = Awaited<ReturnType<typeof createLeaseService>>
 
-/** Wires the parts of the service for one lease, and opens the udp tunnel if there is one. `runService` starts them. */
-export async function createService(membership: Membership, lease: HeldLease, firstExternal: ExternalInterface) {
+/** Wires the parts of the service for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts them. */
+export async function createLeaseService(membership: Membership, lease: HeldLease, firstExternal: ExternalInterface) {
   const { kernel, settings, keyspace, view, events, backend, mac, storeAddresses = () => [] } = membership
   const { network } = membership.config
   const own = lease.subnet.v4 ?? network
   const ownKey = lease.key.slice(keyspace.subnets.length + 1)
   const progress = { isReady: false, takesOver: membership.takesOver }
   const peers = createPeerCache({ network, backend }, events)
-  const link = createExternalFollower({
+  const link = createInterfaceTracker({
     ...membership,
     first: firstExternal,
     check: checkLink,
@@ -51,7 +51,7 @@ export async function createService(membership: Membership, lease: HeldLease, fi
     ownership,
     desired: () => {
       const from = local()
-      peers.read(view.book.leases, from)
+      peers.read(view.leaseCache.leases, from)
       events.flushLeaseWarnings()
       tunnel?.setPeers(peers.peers())
       return { state: backend.desired(from, peers.peers()), scope: peers.takeScope() }
@@ -75,14 +75,14 @@ export async function createService(membership: Membership, lease: HeldLease, fi
   async function checkLink(external: ExternalInterface, signal: AbortSignal): Promise<void> {
     const state = kernel.known() ?? (await kernel.observe(ownership(), signal))
     throwIfProblem('flannel/unusable-backend', backend.problemWith?.(external))
-    throwIfProblem('flannel/unusable-backend', networkProblem(state, { ...local(), external }, storeAddresses()))
+    throwIfProblem('flannel/unusable-backend', findNetworkOverlap(state, { ...local(), external }, storeAddresses()))
   }
 
   async function useLink(external: ExternalInterface, before: ExternalInterface, signal: AbortSignal): Promise<void> {
     if (external.interfaceAddress !== before.interfaceAddress) view.reconnect()
     peers.invalidate()
     tunnel?.rebind(external.interfaceAddress)
-    holder.update(attributesOf(membership, external))
+    holder.update(leaseAttributesOf(membership, external))
     reconciler.notify()
     await updateSubnetFile(signal)
   }
@@ -107,8 +107,8 @@ export async function createService(membership: Membership, lease: HeldLease, fi
  *
  * @param onReady called once, when the kernel is programmed and the filter rules have been synced
  */
-export async function runService(
-  service: Service,
+export async function runLeaseService(
+  service: LeaseService,
   onReady: () => void,
   signal: AbortSignal,
 ): Promise<'stopped' | 'taken'> {
@@ -152,7 +152,7 @@ export async function runService(
 }
 
 /** Periodically syncs the filter rules, updates the tunnel's metrics, and retries the subnet file. */
-async function runPeriodicTasks({ membership, rules, tunnel, ...service }: Service, signal: AbortSignal) {
+async function runPeriodicTasks({ membership, rules, tunnel, ...service }: LeaseService, signal: AbortSignal) {
   await rules.removeFormer(membership.formerNetworks, signal)
   while (!signal.aborted) {
     await membership.clock.sleep(membership.settings.filterIntervalMs, signal)
