@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { goDuration, originalMessages } from './flannel-messages.ts'
 
-it('words the events that the original flanneld also logs as the original does', () => {
+it("uses the original flanneld's wording for the events that it also logs", () => {
   const { configFound, subnetFileWritten, leaseRenews } = originalMessages('/run/flannel/subnet.env')
   expect(configFound({ backend: 'vxlan' })).toBe('Found network config - Backend type: vxlan')
   expect(subnetFileWritten({ subnet: '10.5.34.0/24', mtu: 1450 })).toBe('Wrote subnet file to /run/flannel/subnet.env')

@@ -17,7 +17,7 @@ it('writes lines that readers of glog understand', () => {
   ])
 })
 
-it('says debug messages only when asked', () => {
+it('logs debug messages only with a verbosity above 0', () => {
   const quiet = logged(0)
   quiet.log.debug('detail')
   const loud = logged(1)

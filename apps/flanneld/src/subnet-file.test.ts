@@ -41,7 +41,7 @@ it('remembers beside the subnet which API the store had', async () => {
   expect(await memory?.read()).toBe('v2 http://a:2379')
 })
 
-it('follows no link that somebody laid in the folder, whatever the umask is', async () => {
+it('does not follow a symlink planted in the directory, whatever the umask is', async () => {
   const [subnetFile, other] = [join(folder, 'subnet.env'), join(folder, 'other')]
   writeFileSync(other, 'theirs')
   for (const name of ['.subnet.env', 'subnet.env', 'subnet.env.new']) symlinkSync(other, join(folder, name))
@@ -75,7 +75,7 @@ it.runIf(existsSync('/proc/self'))('fails where no folder can be made, and does 
   await expect(subnetFileOf({ subnetFile: '/proc/none/a/subnet.env' }).write('x')).rejects.toThrow('ENOENT')
 })
 
-it('tells of the subnet of an earlier run', async () => {
+it('reports the subnet of the previous run', async () => {
   const subnetFile = join(folder, 'subnet.env')
   expect(await previousSubnet([{ subnetFile }])).toBe('0.0.0.0/0')
   writeFileSync(subnetFile, 'FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')

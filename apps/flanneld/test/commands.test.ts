@@ -92,7 +92,7 @@ it('finds the subnet file by the flag of the daemon, too, and prints JSON', asyn
 })
 
 it.each(['docker-opts', 'podman-opts', 'nspawn-opts'])(
-  '%s refuses where flanneld has not told a subnet yet, and writes nothing',
+  '%s fails and writes nothing while there is no subnet file',
   async (command) => {
     const target = join(folder, 'target')
     const refused = async (file: string, words: string): Promise<void> => {
@@ -122,7 +122,7 @@ it('prints what podman and systemd-nspawn need, and writes files below a folder'
   expect(readFileSync(join(folder, 'run/systemd/network/70-overlay0.network'), 'utf8')).toContain('10.1.74.1/24')
 })
 
-it('what root reads later nobody else may write, whatever the umask is', async () => {
+it('files that root reads later are not writable by other users, whatever the umask is', async () => {
   const target = join(folder, 'docker.env')
   const umask = process.umask(0)
   try {
@@ -208,7 +208,7 @@ describe('where no daemon runs', () => {
     expect((await runHere('plan', '--ip-masq=false')).stdout).not.toContain('masquerade')
   })
 
-  it('tells status and the way to a peer', async () => {
+  it('reports the status and checks the path to a peer', async () => {
     await kv.put(`${prefix}/subnets/10.1.74.0-24`, JSON.stringify(own), { ttlSeconds: 600 })
     const status = await runHere('status')
     expect([status.code, status.stderr.trimEnd()]).toEqual([1, said()])
@@ -238,7 +238,7 @@ describe('where no daemon runs', () => {
     expect(text).toContain('<U+001B>[2J')
   })
 
-  it('says that no lease is there to check from, and which flag cannot be', async () => {
+  it('reports a missing lease for check, and names an invalid flag', async () => {
     expect((await runHere('check', '10.1.9.7')).stderr).toContain('no lease belongs to 10.78.0.11')
     const { code, stderr } = await runHere('plan', '--filter=pf')
     expect([code, stderr]).toEqual([1, expect.stringContaining('expected one of auto, nft, iptables')])

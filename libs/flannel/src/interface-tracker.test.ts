@@ -11,7 +11,7 @@ const stateOf = ({ device, mtu, interfaceAddress }: ExternalInterface) => ({
   addresses: [{ device, address: `${interfaceAddress}/24` }],
 })
 
-it('looks for the link again when the machine has another picture of it, and keeps one that the network cannot use', async () => {
+it('searches again when the observed interface differs, and keeps the old one if the new one is unusable', async () => {
   const clock = createManualClock()
   const told: string[] = []
   let found = first

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { createMemorySubnetFile } from './subnet-file.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'
 
-it('writes the file when its text is another one, and tells of an MTU that is too small', async () => {
+it('writes the file only when its text changes, and warns about an MTU that is too small', async () => {
   const [network, subnet] = [parseNet4('10.5.0.0/16'), parseNet4('10.5.34.0/24')]
   if (network === undefined || subnet === undefined) throw new Error('the test is wrong')
   const file = createMemorySubnetFile()

@@ -101,7 +101,7 @@ describe('vxlan', () => {
       'it uses VNI 2, this machine 1',
     ],
     ['no type', { PublicIP: '10.78.0.40' }, 'ignoring non-vxlan subnet: type='],
-  ])('has no way to a lease with %s', async (_, value, reason) => {
+  ])('has no route to a lease with %s', async (_, value, reason) => {
     await network.setConfig(config({ Type: 'vxlan' }))
     const machine = network.start('10.78.0.11')
     await put(240, value)
@@ -119,7 +119,7 @@ describe('vxlan', () => {
     expect(machine.kernel.state().neighbours).toMatchObject([{ mac: '02:00:00:00:00:4a' }])
   })
 
-  it('with DirectRouting takes the plain way to machines on the own link, and changes it when the link changes', async () => {
+  it('with DirectRouting uses plain routes to peers on the same link, and follows changes of the link', async () => {
     await network.setConfig(config({ Type: 'vxlan', DirectRouting: true }))
     const machine = network.start('10.78.0.11')
     await put(240, vxlanPeer('10.78.0.40', '02:00:00:00:00:40'))

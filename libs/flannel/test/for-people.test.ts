@@ -42,7 +42,7 @@ const readingOf = (machine: TestMachine) => ({
   clock: network.clock,
 })
 
-it('status tells lease, link, peers and what is wrong', async () => {
+it('status reports the lease, link, peers and problems', async () => {
   const machine = network.start('10.78.0.11')
   await network.kv.put(`${prefix}/subnets/junk`, 'x')
   await network.clock.advance(60_000)
@@ -169,7 +169,7 @@ describe('check names the first broken hop', () => {
   })
 })
 
-it('plan tells what would be changed, and changes nothing', async () => {
+it('plan lists the changes and applies none', async () => {
   const machine = network.start('10.78.0.11', { config: { masquerade: true } })
   await network.clock.advance(1000)
   expect((await machine.flannel.plan()).lines).toEqual([])
@@ -237,7 +237,7 @@ describe('without a daemon', () => {
     expect(await planStart({ ...options, random }, never)).toEqual({ lines: [], notes: [] })
   })
 
-  it('draws where there was no last run, and says so', async () => {
+  it('picks a random subnet without a previous run, and says so', async () => {
     const { options, random } = bare()
     const { lines, notes } = await planStart({ ...options, random }, never)
     expect(notes).toEqual([expect.stringMatching(/would ask for 10\.5\.\d+\.0\/24, chosen at random/)])
@@ -289,7 +289,7 @@ describe('without a daemon', () => {
     expect(lines.filter((line) => line.startsWith('ip route del'))).toHaveLength(2)
   })
 
-  it('tells the status of a machine whose service ended', async () => {
+  it('reports the status of a machine whose service has stopped', async () => {
     const machine = network.start('10.78.0.11')
     await network.kv.put(`${prefix}/subnets/junk`, 'x')
     await network.clock.advance(1000)
@@ -309,7 +309,7 @@ describe('without a daemon', () => {
     expect((await readStatus(options, never)).problems[0]).toMatch(/^the kernel does not match the leases: \d/)
   })
 
-  it('tells what is missing: a link, a lease, a configuration', async () => {
+  it('reports a missing link, lease or configuration', async () => {
     const { options } = bare()
     const gone = async () => Promise.reject(new FlannelError('flannel/no-external-interface', 'no such interface'))
     expect((await readStatus({ ...options, findExternal: gone }, never)).problems).toEqual(['no such interface'])
@@ -351,7 +351,7 @@ describe('cleanup', () => {
     expect(machine.kernel.state()).toEqual(bareMachine('10.78.0.11'))
   })
 
-  it('says so when nobody knows the network', async () => {
+  it('fails when neither the store nor the subnet file names the network', async () => {
     const machine = network.start('10.78.0.11')
     await machine.stop()
     machine.kv.setUnavailable(true)

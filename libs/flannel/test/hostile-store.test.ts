@@ -32,7 +32,7 @@ const restart = async (machine: TestMachine): Promise<TestMachine> => {
   return start({ kernel: machine.kernel, file: machine.file })
 }
 
-describe('a value that cannot be written again ends nobody', () => {
+describe('a value that cannot be serialised again does not stop any service', () => {
   const deep = `${'['.repeat(20_000)}${']'.repeat(20_000)}`
   const value = `{"PublicIP":"10.78.0.40","BackendType":"vxlan","BackendData":{"x":${deep}}}`
 
@@ -77,7 +77,7 @@ describe('a machine keeps its subnet over a restart, whatever key is written mea
   })
 })
 
-describe("a later lease takes nobody's packets", () => {
+describe('a newer lease cannot take over the traffic of an older one', () => {
   const [two, three] = [macOf(12), macOf(13)]
   beforeEach(async () => {
     await put('10.5.58.0-24', vxlanLease('10.78.0.12', two))
@@ -188,7 +188,7 @@ describe('routes of an administrator', () => {
     expect(routes(again)).toEqual(['10.5.77.0/24'])
   })
 
-  it('stay beside those of the original when they look otherwise, and each that is taken over is told', async () => {
+  it("routes that differ from the original flanneld's stay, and each adopted route is logged", async () => {
     await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'host-gw' } })
     const bare = bareMachine('10.78.0.11')
     const own = { ...route, destination: '10.5.78.0/24', metric: 50 }
@@ -221,7 +221,7 @@ it('a thousand odd writes make a line for each kind, and none that is long', asy
   expect(problems.join()).not.toContain('\u001b')
 })
 
-it('nor does somebody fill the log who takes the lease away again and again, or asks the kernel for nonsense', async () => {
+it('repeated deletions of the lease and rejected kernel commands do not flood the log', async () => {
   await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'host-gw' } })
   const kernel = createModelKernel({
     initial: bareMachine('10.78.0.11'),

@@ -19,7 +19,7 @@ const mac = '02:00:00:00:00:40'
 const peer = vxlanLease('10.78.0.40', mac)
 const repaired = 'repaired changes that somebody else made in the kernel'
 
-describe('what is ours comes back within ten seconds, and the log says so', () => {
+describe('owned objects are restored within ten seconds, and the repair is logged', () => {
   const route = { destination: '10.5.240.0/24', gateway: '10.5.240.0', device: 'flannel.1' }
   it.each<readonly [string, readonly NetworkCommand[]]>([
     ['a deleted route', [{ kind: 'delete-route', route: { ...route, protocol: '156' } }]],
@@ -98,7 +98,7 @@ it('nothing is done about what is not ours', async () => {
   expect(machine.messages()).not.toContain(repaired)
 })
 
-it('what is left of machines that went while the service was down is taken away', async () => {
+it('entries of machines that left while the service was down are removed', async () => {
   const first = network.start('10.78.0.11')
   await network.kv.put(`${prefix}/subnets/10.5.240.0-24`, peer)
   await network.clock.advance(1000)
@@ -204,7 +204,7 @@ describe('at the start it is refused', () => {
   })
 })
 
-it('a peer that the kernel refuses costs no other peer, and is told once', async () => {
+it('a peer that the kernel rejects does not affect other peers, and is logged once', async () => {
   const kernel = createModelKernel({
     initial: bareMachine('10.78.0.11'),
     fail: (command) =>
@@ -224,7 +224,7 @@ it('a peer that the kernel refuses costs no other peer, and is told once', async
   })
 })
 
-describe('the service is ready when the ways to all machines are there', () => {
+describe('the service is ready when the routes to all machines exist', () => {
   const routesWhenReady = async (machine: TestMachine): Promise<readonly string[]> => {
     let destinations: readonly string[] = ['never ready']
     void machine.flannel.ready(new AbortController().signal).then(() => {
@@ -271,7 +271,7 @@ describe('the service is ready when the ways to all machines are there', () => {
   })
 })
 
-it('a kernel that cannot be looked at is changed by nobody', async () => {
+it('the kernel is not changed while it cannot be observed', async () => {
   let blind = false
   const kernel = createModelKernel({
     initial: bareMachine('10.78.0.11'),

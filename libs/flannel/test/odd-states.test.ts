@@ -24,7 +24,7 @@ const refusals = (machine: TestMachine): number =>
   machine.messages().filter((message) => message === 'the kernel refused a command; trying again').length
 
 describe('a lease of ours whose key has host bits', () => {
-  it.each(['10.5.70.9-24', '10.5.70.0-024'])('%s is nobody’s: neither adopted nor given away', async (key) => {
+  it.each(['10.5.70.9-24', '10.5.70.0-024'])('%s has no owner, and is neither adopted nor allocated', async (key) => {
     await network.kv.put(`${prefix}/subnets/${key}`, JSON.stringify({ PublicIP: '10.78.0.11' }))
     const machine = network.start('10.78.0.11')
     await network.clock.advance(1000)
@@ -59,7 +59,7 @@ describe('check', () => {
 })
 
 describe('the log', () => {
-  it('tells once that a device cannot be made, and not of what hangs on it', async () => {
+  it('logs once that a device cannot be created, and not the commands that depend on it', async () => {
     let isRefusing = false
     const kernel = createModelKernel({
       initial: bareMachine('10.78.0.11'),

@@ -34,7 +34,7 @@ describe('renewal', () => {
     expect(Math.min(...waits)).toBeGreaterThan(0.94 * 23 * 3600)
   })
 
-  it('is done at once when somebody shortens the lease', async () => {
+  it('happens at once when another writer shortens the TTL of the lease', async () => {
     const machine = network.start('10.78.0.11', { config: calm })
     await network.clock.advance(1000)
     const entry = await network.kv.get(keyOf(machine))
@@ -176,7 +176,7 @@ describe('a restart', () => {
     expect(first.kernel.state()).toEqual(state)
   })
 
-  it('of one machine after the other brings a new SubnetLen, and nobody ever overlaps', async () => {
+  it('of one machine after the other applies a new SubnetLen without overlapping subnets', async () => {
     const machines = [11, 12, 13].map((host) => network.start(`10.78.0.${host}`))
     await network.clock.advance(1000)
     await network.setConfig({ ...vxlanConfig, SubnetLen: 26 })
@@ -209,7 +209,7 @@ describe('a clock', () => {
     }
   }
 
-  it.each([86_400_000, -86_400_000])('that jumps by %d ms costs one look at the store', async (jumpMs) => {
+  it.each([86_400_000, -86_400_000])('that jumps by %d ms causes one read from the store', async (jumpMs) => {
     const { clock, shift } = shifted(network.clock)
     const machine = network.start('10.78.0.11', { clock, config: calm })
     await network.clock.advance(1000)

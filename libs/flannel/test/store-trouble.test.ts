@@ -9,7 +9,7 @@ const peer = (host: number, mac = host): string => vxlanLease(`10.78.0.${host}`,
 const keyOf = (third: number): string => `${prefix}/subnets/10.5.${third}.0-24`
 
 describe('before there is a configuration', () => {
-  it('the service waits, says why once, and starts when it comes', async () => {
+  it('the service waits, logs the reason once, and starts when the configuration arrives', async () => {
     const machine = network.start('10.78.0.11')
     await network.clock.advance(600_000)
     expect(machine.flannel.status()).toMatchObject({ phase: 'waiting-for-config', ready: false })
@@ -152,7 +152,7 @@ it('a store that was emptied gets our lease again, and peers that are gone go ha
   expect(machine.end()).toBeUndefined()
 })
 
-it('keys that are no leases are ignored, told once each, and block nothing', async () => {
+it('keys that are not leases are ignored, logged once each, and block nothing', async () => {
   await network.setConfig(vxlanConfig)
   const machine = network.start('10.78.0.11')
   await network.clock.advance(1000)

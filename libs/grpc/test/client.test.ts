@@ -75,7 +75,7 @@ describe('a unary call', () => {
     expect(client.address()).toBe('127.0.0.1')
   })
 
-  it('tells the server its metadata and its time', async () => {
+  it('sends its metadata and its timeout to the server', async () => {
     let seen: ServedCall['headers'] = {}
     const server = await start(({ headers, send, end }) => {
       seen = headers
@@ -91,7 +91,7 @@ describe('a unary call', () => {
     [14, 'grpc/unavailable'],
     [16, 'grpc/unauthenticated'],
     [99, 'grpc/unknown'],
-  ])('that ends with status %d fails with %s and the words of the server', async (status, code) => {
+  ])("that ends with status %d fails with %s and the server's message", async (status, code) => {
     const server = await start(({ end }) => end(status, 'Größe: 100% (voll)'))
     expect(await failure(connect(server).call(echo, {}))).toMatchObject({ code, details: 'Größe: 100% (voll)' })
   })

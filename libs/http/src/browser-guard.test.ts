@@ -37,7 +37,7 @@ describe('a DNS rebinding attempt', () => {
     ['evil', 403],
   ])('on loopback Host %j is answered with %i', (host, status) => expect(statusOf(loopback, { host })).toBe(status))
 
-  it('is told from the listener’s own names', () => {
+  it('is distinguished from the listener’s own names', () => {
     expect(statusOf(loopback, { host: 'Store.lab:2379' }, { hosts: ['store.lab'] })).toBe(200)
     expect(statusOf(loopback, { host: 'evil.example' }, { hosts: ['*'] })).toBe(200)
     const guard = createBrowserGuard({ kind: 'tcp', host: 'core1', port: 0 }, loopback, false, {})

@@ -408,7 +408,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       expect(await client.over()).toMatchObject([{ body: 'part', end: 'cut' }])
     })
 
-    it('tells when the client does not keep up, and when it has', async () => {
+    it('signals backpressure when the client is slow, and a drain when it has caught up', async () => {
       const { handler, next } = keep()
       const client = open(await start(handler)).send(get('/'))
       client.socket.pause()
@@ -604,7 +604,7 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       await closed
     })
 
-    it('cuts off what is not finished in time, and tells', async () => {
+    it('closes requests that do not finish in time, and notifies their handlers', async () => {
       const { handler, next } = keep()
       const listener = await start(handler)
       const client = open(listener).send(get('/'))

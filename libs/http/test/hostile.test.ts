@@ -331,7 +331,7 @@ function reasons(): { readonly log: Logger; readonly seen: unknown[] } {
   }
 }
 
-it('what a web page asked stands in the log, and what a proxy passed on', async () => {
+it('logs the request of a web page, and one that a proxy passed on', async () => {
   const { log, seen } = reasons()
   const values = await serve(() => textResponse(200, ''), { listen, log })
   toStop.push(() => values.close(0))

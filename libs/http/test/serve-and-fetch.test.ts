@@ -192,7 +192,7 @@ describe('a request that is answered', () => {
     expect(await readText(response.body)).toBe('one two')
   })
 
-  it('tells the handler when the client goes away', async () => {
+  it('notifies the handler when the client disconnects', async () => {
     let gone = (): void => undefined
     const isGone = new Promise<void>((resolve) => {
       gone = resolve
@@ -510,7 +510,7 @@ describe('errors of a client', () => {
   })
 })
 
-describe('a client tells where its requests go', () => {
+describe('a client reports the addresses that its requests go to', () => {
   it.each([
     ['localhost', '127.0.0.1'],
     ['127.0.0.1', '127.0.0.1'],

@@ -184,16 +184,16 @@ describe('the certificate of a server', () => {
     return chain.map((bytes) => new X509Certificate(bytes).toString())
   }
 
-  it('can be read from the socket of a destroyed HTTP/2 session', async () => {
+  it('is read without a crash if the HTTP/2 session is destroyed during the handshake', async () => {
     const listener = await serve(() => textResponse(200, 'safe'), { listen, tls: server })
     toStop.push(() => listener.close(0))
     const socket = connectTls({ host: '127.0.0.1', port: Number(new URL(listener.url).port), ca: server.cert })
     toStop.push(() => socket.destroy())
-    await once(socket, 'secureConnect')
     const session = connectHttp2(listener.url, { createConnection: () => socket })
     skipIssuerDetails(session.socket)
-    session.destroy()
-    // Node makes this call at the end of a handshake, even if the session is gone by then.
+    // Node reads the certificate in its own listener for `secure`, which runs after this one.
+    socket.prependOnceListener('secure', () => session.destroy())
+    await once(socket, 'secureConnect')
     expect(socket.getPeerCertificate().raw).toEqual(new X509Certificate(server.cert).raw)
   })
 

@@ -173,7 +173,7 @@ describe('several endpoints', () => {
     expect(await kv.get('/a')).toMatchObject({ value: 'x' })
   })
 
-  it('of which one is full and one is away say that it is full, and one that has room takes the write', async () => {
+  it('of which one is full and one is down report the full disk, and one with free space takes the write', async () => {
     const full = await listen(() => refusing(500, 300, 'Raft Internal Error', 'etcdserver: no space'))
     const error = await connect([await nobody(), full])
       .put('/a', 'x')

@@ -16,7 +16,7 @@ const failureOf = (asked: Promise<unknown>): Promise<V2ApiError> =>
 const closed = 'http://127.0.0.1:9'
 
 describe('keys', () => {
-  it('are asked for the way etcd’s own client asks', async () => {
+  it('are requested in the same form as by etcd’s own client', async () => {
     await using server = await startV2Server((_, response) => sendEvent(response, { action: 'set', node: file('v') }))
     await using api = apiAt([server.url])
     await api.keys.get('/a')
@@ -103,7 +103,7 @@ describe('endpoints', () => {
     expect(urls).toEqual([closed, server.url, server.url])
   })
 
-  it('that say 500 and above are passed over', async () => {
+  it('that respond with 500 or above are skipped', async () => {
     await using broken = await startV2Server((_, response) => response.writeHead(503).end('{"message":"no leader"}'))
     await using server = await startV2Server((_, response) => sendEvent(response, { action: 'get', node: file('v') }))
     await using api = apiAt([broken.url, server.url])
@@ -116,7 +116,7 @@ describe('endpoints', () => {
       'the store refused: 300: Raft Internal Error (etcdserver: no space)',
     ],
     [{ message: 'During election' }, 'the store refused: During election'],
-  ])('that say 500 with a reason of their own are not taken for dead: %j', async (body, message) => {
+  ])('that respond with 500 and an error message do not count as unreachable: %j', async (body, message) => {
     const say = (status: number) => startV2Server((_, response) => sendEvent(response, body, { status }))
     await using first = await say(500)
     await using api = apiAt([first.url, closed])
@@ -192,7 +192,7 @@ describe('credentials', () => {
     expect(elsewhere.asked[0]?.authorization).toBeUndefined()
   })
 
-  it('are nowhere in what is told of a request', async () => {
+  it('do not appear in the report of a request', async () => {
     await using server = await startV2Server((_, response) => response.writeHead(201).end('{}'))
     const told: unknown[] = []
     await using api = apiAt([server.url], {

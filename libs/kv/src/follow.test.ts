@@ -28,7 +28,7 @@ async function next(updates: AsyncGenerator<FollowUpdate>): Promise<unknown> {
 }
 
 describe('following a prefix', () => {
-  it('starts with all of it, then tells each change', async () => {
+  it('starts with a full view, then yields each change', async () => {
     const { store, updates, stop } = start()
     await store.put('/p/a', '1')
     expect(await next(updates)).toEqual({ values: { '/p/a': '1' }, changed: ['/p/a'], expired: [], resync: true })
@@ -56,7 +56,7 @@ describe('following a prefix', () => {
     expect(await next(updates)).toEqual({ values: {}, changed: [], expired: [], resync: true })
   })
 
-  it('tells which keys expired while it watched', async () => {
+  it('reports which keys expired while it watched', async () => {
     const { store, updates, clock } = start()
     await store.put('/p/a', '1', { ttlSeconds: 5 })
     await next(updates)
@@ -65,7 +65,7 @@ describe('following a prefix', () => {
     expect(await update).toEqual({ values: {}, changed: ['/p/a'], expired: ['/p/a'], resync: false })
   })
 
-  it('says once that the store is away, since when, and reads anew when it is back', async () => {
+  it('reports an outage once, with its start time, and reads again when the store is back', async () => {
     const { store, own, updates, clock } = start()
     await store.put('/p/a', '1')
     await next(updates)
@@ -92,7 +92,7 @@ describe('following a prefix', () => {
     expect(await first).toMatchObject({ values: { '/p/a': '1' }, resync: true })
   })
 
-  it('notices a frozen store, and what expired when it thaws is not told as expired', async () => {
+  it('notices a frozen store, and does not report keys that expire on its resumption as expired', async () => {
     const { store, updates, clock } = start()
     await store.put('/p/a', '1', { ttlSeconds: 5 })
     await next(updates)

@@ -75,7 +75,7 @@ describe('a batch of events', () => {
   })
 })
 
-it('tells what a fresh snapshot changes, also when the store went back in time', () => {
+it('reports the changes of a new snapshot, also when the revision went backwards', () => {
   const mirror = createMirror('/p', snapshot(5, { '/p/a': '1', '/p/b': '1', '/p/c': '1' }))
   const change = mirror.applySnapshot(snapshot(3, { '/p/a': '1', '/p/b': '2', '/p/d': '1' }))
   expect(change).toEqual({

@@ -63,7 +63,7 @@ describe('a program in batch mode', () => {
     expect([...(await batch.run(['fail again'])).errors]).toEqual([[0, 'RTNETLINK answers: again\n']])
     expect(await batch.run([])).toMatchObject({ kind: 'done' })
   })
-  it('knows the last words of one that ended, and starts it anew', async () => {
+  it('keeps the last stderr output of a process that died, and restarts it', async () => {
     const { batch } = open()
     await using _ = batch
     const outcome = await batch.run(['fail one', 'ok', 'die RTNETLINK answers: No such file or directory', 'ok'])
@@ -79,7 +79,7 @@ describe('a program in batch mode', () => {
     await expect(late).rejects.toMatchObject({ code: 'linux-net/timeout' })
     expect(await batch.run(['ok'])).toMatchObject({ kind: 'done' })
   })
-  it('ends a run that is on its way when it is stopped', async () => {
+  it('ends a run in progress when it is stopped', async () => {
     const { batch } = open()
     await using _ = batch
     const cut = batch.run(['hang'])

@@ -5,7 +5,7 @@ import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteGe
 const addressShow = `[{"ifindex":1,"ifname":"lo","flags":["LOOPBACK","UP","LOWER_UP"],"mtu":65536,"link_type":"loopback","address":"00:00:00:00:00:00","addr_info":[{"family":"inet","local":"127.0.0.1","prefixlen":8,"scope":"254","label":"lo"}]},{"ifindex":3,"link":"e1","ifname":"e0","flags":["NO-CARRIER","BROADCAST","MULTICAST","UP","M-DOWN"],"mtu":1500,"link_type":"ether","address":"4a:c4:d2:4a:2b:f9","linkinfo":{"info_kind":"veth"},"addr_info":[{"family":"inet","local":"10.78.0.2","prefixlen":24,"scope":"0","label":"e0"}]},{"ifindex":4,"ifname":"flannel.1","flags":["BROADCAST","MULTICAST","UP","LOWER_UP"],"mtu":1450,"master":"br0","link_type":"ether","address":"02:96:0c:a9:cb:34","linkinfo":{"info_kind":"vxlan","info_data":{"id":1,"local":"10.78.0.2","link":"e0","port_range":{"low":0,"high":0},"port":8472,"learning":false,"ttl":0,"df":"unset","ageing":300,"udp_csum":true,"gbp":true}},"ifalias":"x y","addr_info":[{"family":"inet","local":"10.5.1.0","prefixlen":32,"scope":"0"},{"family":"inet6","local":"fe80::96:cff:fea9:cb34","prefixlen":64,"scope":"253"}]}]`
 const routeShow = `[{"dst":"default","gateway":"10.78.0.1","dev":"e0","flags":[]},{"dst":"10.5.2.0/24","gateway":"10.5.2.0","dev":"flannel.1","protocol":"156","flags":["onlink"]},{"dst":"10.9.0.0/24","flags":[],"nexthops":[{"gateway":"10.78.0.5","dev":"e0","weight":1,"flags":[]},{"gateway":"10.78.0.6","dev":"e0","weight":1,"flags":[]}]},{"type":"6","dst":"10.10.0.0/24","flags":[]},{"dst":"10.11.0.7","gateway":"10.78.0.7","dev":"e0","metric":50,"flags":[]},{"dst":"10.78.0.0/24","dev":"e0","protocol":"2","scope":"253","prefsrc":"10.78.0.2","flags":[]}]`
 
-describe('what iproute2 prints', () => {
+describe('the output of iproute2', () => {
   it('links', () => {
     expect(parseAddressShow(addressShow).links).toEqual([
       { name: 'lo', index: 1, kind: '', mtu: 65536, up: true, mac: '00:00:00:00:00:00', loopback: true },
@@ -59,7 +59,7 @@ describe('what iproute2 prints', () => {
       '[{"mac":"33:33:00:00:00:01","ifname":"e0","flags":["self"],"state":"permanent"},{"mac":"02:00:00:00:00:01","ifname":"flannel.1","dst":"10.78.0.3","flags":["self"],"state":"permanent"}]'
     expect(parseForwardingShow(text)).toEqual([{ device: 'flannel.1', mac: '02:00:00:00:00:01', remote: '10.78.0.3' }])
   })
-  it('the way to an address', () => {
+  it('the route to an address', () => {
     const text =
       '[{"dst":"10.5.2.9","gateway":"10.5.2.0","dev":"flannel.1","prefsrc":"10.5.1.0","flags":[],"uid":0,"cache":[]}]'
     expect(parseRouteGet(text)).toEqual({ device: 'flannel.1', gateway: '10.5.2.0', source: '10.5.1.0' })

@@ -95,21 +95,21 @@ describe.each([
       expect(diff(state, await kernel.observe(ownership), ownership)).toEqual({ commands: [], refusals: [] })
     }
 
-    it('nothing is known before the first look', () => expect(kernel.known()).toBeUndefined())
+    it('has no cached state before the first observation', () => expect(kernel.known()).toBeUndefined())
 
-    it('a look after a plan finds what was planned, with a MAC that was not asked for', async () => {
+    it('an observation after a plan finds the planned state, with a MAC address that the kernel chose', async () => {
       await become(desired)
       const { links } = await kernel.observe(ownership)
       expect(links.find(({ name }) => name === 'flannel.1')?.mac).toMatch(/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/)
     })
 
-    it('what was applied since the look is known', async () => {
+    it('the cached state includes the commands applied since the last observation', async () => {
       await become(desired)
       await kernel.apply(diff(withoutDirect, kernel.known() ?? emptyState, ownership).commands)
       expect(diff(withoutDirect, kernel.known() ?? emptyState, ownership).commands).toEqual([])
     })
 
-    it('a command that fails is told with its reason, the others are done, and a look is due', async () => {
+    it('a failed command is reported with its reason, the others are applied, and the cached state is dropped', async () => {
       await become(withoutDirect)
       const lost: NetworkCommand = {
         kind: 'replace-neighbour',
@@ -121,7 +121,7 @@ describe.each([
       expect(diff(desired, await kernel.observe(ownership), ownership).commands).toEqual([])
     })
 
-    it('an address that goes is not in the way of the route to the machine that has the subnet now', async () => {
+    it('an old address does not block the route to the machine that now has its subnet', async () => {
       await become({
         ...emptyState,
         links: desired.links,
@@ -150,7 +150,7 @@ describe.each([
       expect((await kernel.observe(ownership)).links.map(({ name }) => name)).not.toContain('flannel.1')
     })
 
-    it('a change by somebody else is told, and a look is due', async () => {
+    it('an outside change is reported, and the cached state is dropped', async () => {
       const stop = new AbortController()
       const changes = kernel.changes(stop.signal)[Symbol.asyncIterator]()
       const first = changes.next()

@@ -82,7 +82,7 @@ describe('from the device', () => {
     expect(system.datagrams.length).toBe(3000)
     expect(system.datagrams.every(({ bytes }) => isSound(bytes))).toBe(true)
   })
-  it('a message that the way does not take in one piece is sent packet by packet', () => {
+  it('a message that the path rejects as a whole is sent packet by packet', () => {
     const { system, plane } = makePlane()
     system.sendFailures = ['EINVAL']
     system.deviceReads.push(bundleOf(3500, 1000))
@@ -115,7 +115,7 @@ describe('from the device', () => {
     plane.readDevice()
     expect([drops().refused, system.datagrams.length]).toEqual([1, 1])
   })
-  it('what is none of ours is dropped and counted, answered where that may be', () => {
+  it('packets that match no peer are dropped and counted, and answered where that is allowed', () => {
     const { system, plane, counters } = makePlane()
     const sixth = plain({})
     sixth[vnetHeaderBytes] = 0x60
@@ -220,7 +220,7 @@ describe('run', () => {
     })
     expect([asked, system.datagrams.length > 0, drops()['no-route'] > 0]).toEqual([20, true, true])
   })
-  it('sleeps without end when nothing moves, and wakes to look', () => {
+  it('blocks while idle, and wakes for a request of the main thread', () => {
     const { system, plane } = makePlane()
     const timeouts: number[] = []
     system.onPoll = (timeoutMs) => {

@@ -79,7 +79,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     return after
   }
 
-  it('gets a vxlan device and peers, which are known without another look', async () => {
+  it('gets a vxlan device and peers, which are cached without another observation', async () => {
     await become(own)
     const { commands } = diff(withPeers(2, 3), kernel.known() ?? emptyState, ownership)
     expect(await kernel.apply(commands)).toEqual([])
@@ -138,7 +138,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(machine.run('ip route show 10.5.9.0/24')).toContain(`via 10.78.0.12 dev ${name}`)
   })
 
-  it('moves a peer between direct and tunnelled ways', async () => {
+  it('moves a peer between a direct route and the tunnel', async () => {
     await become(withPeers(2))
     await become({ ...own, routes: [{ destination: '10.5.2.0/24', gateway: '10.78.0.12' }] })
     expect(machine.run('ip route show 10.5.2.0/24')).toContain('via 10.78.0.12 dev eth0')
@@ -182,7 +182,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     ).toEqual([])
   })
 
-  it('is programmed after somebody has made the device anew', async () => {
+  it('is programmed after another program has recreated the device', async () => {
     await become(withPeers(2))
     machine.run('ip link delete flannel.1')
     machine.run('ip link add flannel.1 type vxlan id 1 dev eth0 local 10.78.0.2 dstport 8472 nolearning')
@@ -201,7 +201,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(kernel.known()).toBeUndefined()
   })
 
-  it('tells of changes by others, and not of its own', async () => {
+  it('reports outside changes, and not its own', async () => {
     const stop = new AbortController()
     const changes = kernel.changes(stop.signal)[Symbol.asyncIterator]()
     expect((await changes.next()).value).toMatchObject({ kind: 'unknown' })
@@ -271,7 +271,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     expect(await watching.watchDrops()).toEqual({ wrongChecksum: 1, reversePath: 0 })
   })
 
-  it('says that the right is missing', async () => {
+  it('reports missing permission', async () => {
     const prefix = [
       ...machine.prefix,
       'setpriv',
@@ -291,7 +291,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     ])
   })
 
-  it('says that a program is not there', async () => {
+  it('reports a missing program', async () => {
     await expect(openKernel({ prefix: ['/nowhere/ip'], clock: testClock })).rejects.toMatchObject({
       code: 'linux-net/program-missing',
     })

@@ -212,7 +212,7 @@ describe.skipIf(obstacle !== undefined)(`two machines${obstacle === undefined ? 
     await expect(machine(2).ask({ do: 'open', options })).rejects.toMatchObject({ code: 'linux-net/udp-socket' })
   })
 
-  it('says that it ended when its device is taken away', async () => {
+  it('reports its end when its device is deleted', async () => {
     ip('a', 'link del flannel0')
     expect(await machine(0).ask({ do: 'end-reason' })).toEqual({ code: 'linux-net/tunnel-ended' })
     await machine(0).ask({ do: 'close' })

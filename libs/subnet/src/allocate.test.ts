@@ -81,7 +81,7 @@ function shown({ step }: Allocation): string {
 }
 
 describe('a machine without a subnet', () => {
-  it('creates one and looks once more', () =>
+  it('creates a lease and lists again to confirm it', () =>
     expect(play({}, [listed(), done, listed(mine('10.5.1.0-24'))])).toEqual([
       'list',
       'create 10.5.1.0-24 ttl=86400',
@@ -99,7 +99,7 @@ describe('a machine without a subnet', () => {
         done,
       ]).slice(2),
     ).toEqual(['list', 'delete 10.5.1.0-24', 'list', 'create 10.5.1.0-24 ttl=86400', 'list']))
-  it('begins anew when its lease is gone at the second look', () =>
+  it('starts again when its lease is gone at the confirming list', () =>
     expect(play({}, [listed(), done, listed(), listed()]).slice(2)).toEqual([
       'list',
       'list',

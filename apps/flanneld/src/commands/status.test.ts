@@ -28,7 +28,7 @@ const running: FlannelStatus = {
   problems: ['key subnets/foo is no lease'],
 }
 
-it('tells everything that a person asks first', () => {
+it('shows the overlay, subnet, link, store and kernel state', () => {
   expect(statusLines(running)).toEqual([
     'overlay     10.5.0.0/16 by udp, ready (running)',
     'subnet      10.5.34.0/24, ends in 23h53m20s, renewed in 22h53m20s',
@@ -42,7 +42,7 @@ it('tells everything that a person asks first', () => {
   ])
 })
 
-it('tells what is not there yet', () => {
+it('shows placeholders for the fields that are not known yet', () => {
   expect(statusLines(waiting)).toEqual([
     'overlay     no configuration yet, not ready (waiting-for-config)',
     'subnet      none yet',
@@ -55,4 +55,6 @@ it('tells what is not there yet', () => {
 it.each([
   [{ subnet: 's', key: 'k' }, 'subnet      s, reserved'],
   [{ subnet: 's', key: 'k', expiresInSeconds: -60 }, 'subnet      s, ended 1m0s ago'],
-])('tells how long %j lasts', (lease, line) => expect(statusLines({ ...running, lease })).toContain(line))
+])('shows the remaining time of the lease %j', (lease, line) =>
+  expect(statusLines({ ...running, lease })).toContain(line),
+)

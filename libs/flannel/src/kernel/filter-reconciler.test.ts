@@ -4,7 +4,7 @@ import { createFilterReconciler } from './filter-reconciler.ts'
 const signal = new AbortController().signal
 const wanted = { network: '10.5.0.0/16', subnet: '10.5.1.0/24', masquerade: true, forward: true }
 
-it('tells a failure once, and goes on trying; rules that it could not write before are no repair', async () => {
+it('logs a failure once and retries; the retry is not logged as a repair', async () => {
   const refusal = new Error('no rights')
   const answers: (readonly string[] | Error)[] = [refusal, refusal, ['+ rule'], [], ['+ rule']]
   const told: string[] = []

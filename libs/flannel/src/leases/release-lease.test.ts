@@ -25,7 +25,7 @@ function tellingStore() {
   return { kv, deletions, [Symbol.asyncDispose]: () => store[Symbol.asyncDispose]() }
 }
 
-it('deletes without a condition, which is the only way that the original understands', async () => {
+it('deletes unconditionally, because the original flanneld does not understand compareAndDelete', async () => {
   await using store = tellingStore()
   const put = await store.kv.put(key, value, { ttlSeconds: 86_400 })
   assert(put.ok, 'a put without a condition')
@@ -34,7 +34,7 @@ it('deletes without a condition, which is the only way that the original underst
   expect(await store.kv.get(key)).toBeUndefined()
 })
 
-it('leaves a lease alone that somebody else has by now', async () => {
+it('does not delete a lease that another machine has taken', async () => {
   await using store = tellingStore()
   const put = await store.kv.put(key, value)
   assert(put.ok, 'a put without a condition')
@@ -44,7 +44,7 @@ it('leaves a lease alone that somebody else has by now', async () => {
   expect(store.deletions).toEqual([])
 })
 
-it('says so when the lease is gone', async () => {
+it('returns a conflict when the lease is gone', async () => {
   await using store = tellingStore()
   const put = await store.kv.put(key, value)
   assert(put.ok, 'a put without a condition')

@@ -47,7 +47,7 @@ const read = (leases: Readonly<Record<string, string>>): void => {
   book.read(store.leases, local)
 }
 
-it('tells news once, and keeps the list of peers while nothing changes', () => {
+it('logs each rejection once, and returns the same list of peers while nothing changes', () => {
   read({ '10.5.2.0-24': '10.78.0.2', '10.5.3.0-24': '10.78.0.1' })
   const peers = book.peers()
   read({ '10.5.2.0-24': '10.78.0.2', '10.5.3.0-24': '10.78.0.1' })
@@ -65,7 +65,7 @@ it('names the part of the kernel that changes concern', () => {
   expect([...(book.takeScope()?.destinations ?? [])]).toEqual(['10.5.2.0/24'])
 })
 
-it('judges everybody anew when the machine has another route, and not after a look that brings nothing new', () => {
+it('evaluates all leases again after a route change, but not after an unchanged observation', () => {
   read({ '10.5.2.0-24': '10.78.0.2' })
   book.takeScope()
   book.look(topologyOf(onLink, local, []))

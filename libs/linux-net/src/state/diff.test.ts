@@ -157,7 +157,7 @@ describe('one change', () => {
   })
 })
 
-describe('what belongs to others', () => {
+describe('objects of other programs', () => {
   it('the machine loses no connected route to a lease of the same subnet, nor to a part of it', () => {
     const leases = [
       { destination: '10.5.34.0/24', gateway: '10.5.34.0', device: 'flannel.1', onlink: true },
@@ -307,7 +307,7 @@ describe('any two states', () => {
       { numRuns: 2000, ...cases },
     )
   })
-  it('what is desired and not refused is there afterwards', () => {
+  it('every desired object that is not refused exists afterwards', () => {
     fc.assert(
       fc.property(desiredState, observedState.map(possible), (desired, observed) => {
         const { refusals } = diff(desired, observed, ownership)
@@ -327,7 +327,7 @@ describe('any two states', () => {
       }),
     )
   })
-  it('what is not ours is the same afterwards', () => {
+  it('objects that are not owned stay unchanged', () => {
     fc.assert(
       fc.property(desiredState, observedState.map(possible), (desired, observed) => {
         const after = applied(desired, observed)

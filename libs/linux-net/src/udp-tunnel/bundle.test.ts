@@ -119,7 +119,7 @@ describe('a bundle', () => {
 })
 
 describe('writeSegmentHeader', () => {
-  it('tells of the end at the end and of a reduced window once, in right packets', () => {
+  it('sets FIN only on the last segment and CWR only on the first, with valid checksums', () => {
     const whole = makePacket({ flags: 0x10 + 0x80 + 0x40 + 0x08 + 0x01, payload: countedBytes(250) })
     const packets = cut(viewOf(whole), 0, 100)
     expect(packets.map((packet) => packet[33])).toEqual([0xd0, 0x50, 0x59])
@@ -141,7 +141,7 @@ describe('completeChecksum', () => {
   it('touches nothing outside the packet', () => {
     expect(completeChecksum(viewOf(makePacket({})), 0, 30, 16)).toBe(false)
   })
-  it('says 0xffff where UDP would have 0', () => {
+  it('writes 0xffff where the UDP checksum would be 0', () => {
     // Every checksum occurs for some two bytes; the one that would be 0 is found and made.
     const packet = makePacket({ protocol: 'udp', payload: Uint8Array.of(0, 0) })
     const view = viewOf(packet)

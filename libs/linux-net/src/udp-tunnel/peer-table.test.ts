@@ -63,7 +63,7 @@ describe('isSender', () => {
     ['10.78.0.3', false],
     ['255.0.0.0', false],
   ])('%s sends: %s', (text, isKnown) => expect(isPeerPublicIp(table, address(text))).toBe(isKnown))
-  it('is nobody in an empty table', () => expect(isPeerPublicIp(buildPeerTable([], 1), 0)).toBe(false))
+  it('finds no peer in an empty table', () => expect(isPeerPublicIp(buildPeerTable([], 1), 0)).toBe(false))
 })
 
 it.each(['', '1.2.3', '1.2.3.4.5', '1.2.3.256', '1.2.3.x', '::1'])('%j is no address', (text) =>
