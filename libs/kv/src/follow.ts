@@ -78,7 +78,7 @@ export async function* follow(
       mirror ??= createMirror(prefix, { revision: snapshot.revision, entries: [] })
       const change = mirror.applySnapshot(snapshot)
       outageSinceMs = undefined
-      yield { ...viewOf(mirror, change), resync: true }
+      yield { ...change, kind: 'view', entries: mirror.entries, resync: true }
       watchingSinceMs = clock.monotonicMs()
       for await (const events of early ?? kv.watch(prefix, mirror.revision(), signal, { needsExpiry })) {
         failures = 0
@@ -87,17 +87,14 @@ export async function* follow(
           log.warn('events were missed, reading again', { prefix, reason: next.reason })
           break
         }
-        yield { ...viewOf(mirror, next), resync: false }
+        yield { ...next, kind: 'view', entries: mirror.entries, resync: false }
       }
     } catch (error) {
       if (signal.aborted) return
       if (!isKvError(error) || error.code === 'kv/invalid-key') throw error
       if (error.code === 'kv/compacted') {
-        const say = hasCompacted ? log.debug : log.info
-        say('the store has forgotten what was not read yet; reading everything again', {
-          prefix,
-          reason: error.message,
-        })
+        const message = 'the store has forgotten what was not read yet; reading everything again'
+        log[hasCompacted ? 'debug' : 'info'](message, { prefix, reason: error.message })
         hasCompacted = true
       } else if (outageSinceMs === undefined) {
         outageSinceMs = clock.monotonicMs()
@@ -135,18 +132,3 @@ async function watchFromNow(
     for (let next = await first; next.done !== true; next = await events.next()) yield next.value
   })()
 }
-
-const viewOf = (
-  mirror: Mirror,
-  change: {
-    readonly revision: Revision
-    readonly changedKeys: ReadonlySet<Key>
-    readonly expiredKeys: ReadonlySet<Key>
-  },
-): Omit<FollowView, 'resync'> => ({
-  kind: 'view',
-  revision: change.revision,
-  entries: mirror.entries,
-  changedKeys: change.changedKeys,
-  expiredKeys: change.expiredKeys,
-})

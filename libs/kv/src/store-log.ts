@@ -30,11 +30,8 @@ export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): St
     const before = metMs.get(kind)
     metMs.set(kind, nowMs)
     if (before !== undefined && (awaySinceMs !== undefined || nowMs - before < overAfterMs)) return
-    log.warn(`trouble with the store; ${meanwhile}`, {
-      ...fields,
-      error: describeError(error).join(': '),
-      code: error.code,
-    })
+    const details = { ...fields, error: describeError(error).join(': '), code: error.code }
+    log.warn(`trouble with the store; ${meanwhile}`, details)
   }
 
   return {
@@ -62,15 +59,7 @@ export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): St
  * The deduplication key: errors with the same remedy share one. `undefined` if the request is at fault, not the store.
  */
 function kindOf({ code, hint }: KvError): string | undefined {
-  switch (code) {
-    case 'kv/unavailable':
-    case 'kv/timeout':
-      return 'away'
-    case 'kv/refused':
-      return hint ?? code
-    case 'kv/invalid-answer':
-      return code
-    default:
-      return undefined
-  }
+  if (code === 'kv/unavailable' || code === 'kv/timeout') return 'away'
+  if (code === 'kv/refused') return hint ?? code
+  return code === 'kv/invalid-answer' ? code : undefined
 }

@@ -35,23 +35,14 @@ export class NetworkStateCache {
    * networks.
    */
   concerns(event: MonitorEvent): boolean {
-    switch (event.kind) {
-      case 'link':
-        return this.#ours.has(event.device) || event.device === this.#underlay
-      case 'address':
-        return (
-          this.#ours.has(event.device) || event.device === this.#underlay || isInsideAny(this.#networks, event.address)
-        )
-      case 'route':
-        // The kernel adds and removes routes such as fe80::/64 with each device, so its own routes are ignored.
-        if (isInsideAny(this.#networks, event.destination)) return true
-        return event.protocol !== 'kernel' && event.device !== undefined && this.#ours.has(event.device)
-      case 'neighbour':
-      case 'forwarding':
-        return this.#ours.has(event.device)
-      default:
-        return event satisfies never
+    const isOnOurs = event.device !== undefined && this.#ours.has(event.device)
+    if (event.kind === 'neighbour' || event.kind === 'forwarding') return isOnOurs
+    if (event.kind === 'route') {
+      // The kernel adds and removes routes such as fe80::/64 with each device, so its own routes are ignored.
+      return isInsideAny(this.#networks, event.destination) || (isOnOurs && event.protocol !== 'kernel')
     }
+    if (isOnOurs || event.device === this.#underlay) return true
+    return event.kind === 'address' && isInsideAny(this.#networks, event.address)
   }
 
   /** Whether an event differs from the cached state. The echo of this port's own command does not. */

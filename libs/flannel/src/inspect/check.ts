@@ -1,7 +1,9 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
+
 import type { Kernel, Route } from '@cluster/linux-net/state'
 import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
+import { routeText } from '../kernel/kernel-reconciler.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import { desiredStateOf, filterDifferences, type Overlay } from './overlay.ts'
 
@@ -211,6 +213,3 @@ function covers(route: Route, subnet: string): boolean {
 const longestFirst = (one: Route, other: Route): number =>
   (parseNet4(other.destination)?.length ?? 0) - (parseNet4(one.destination)?.length ?? 0) ||
   (one.metric ?? 0) - (other.metric ?? 0)
-
-const routeText = ({ type, destination, gateway, device }: Route): string =>
-  [type, destination, gateway && `via ${gateway}`, device && `dev ${device}`].filter(Boolean).join(' ')

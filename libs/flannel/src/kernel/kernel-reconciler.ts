@@ -199,7 +199,11 @@ const isForeignDevice = ({ kind }: Refusal): boolean => kind === 'foreign-device
 export const describeRefusal = (refusal: Refusal): readonly [what: string, why: string] =>
   refusal.kind === 'foreign-device'
     ? [`device ${refusal.link.name}`, refusal.why]
-    : [`route ${refusal.route.destination}`, `${existingText(refusal.existing)} of this machine is in its place`]
+    : [
+        `route ${refusal.route.destination}`,
+        `${routeText({ ...refusal.existing, gateway: undefined })} of this machine is in its place`,
+      ]
 
-const existingText = ({ type, destination, device }: Route): string =>
-  [type, destination, device && `dev ${device}`].filter(Boolean).join(' ')
+/** A route as `ip route` prints it, with only its type, destination, gateway and device. */
+export const routeText = ({ type, destination, gateway, device }: Route): string =>
+  [type, destination, gateway && `via ${gateway}`, device && `dev ${device}`].filter(Boolean).join(' ')

@@ -17,16 +17,7 @@ export const isUnchanged = (key: string, revision: Revision): Compare => ({
 
 /** Converts a `Precondition` to comparisons. */
 export function comparisonsOf(key: string, onlyIf: Precondition): readonly Compare[] {
-  switch (onlyIf.kind) {
-    case 'absent':
-      return [isAbsent(key)]
-    case 'present':
-      return [isPresent(key)]
-    case 'value':
-      return [{ key, target: content, result: equal, value: onlyIf.value }]
-    case 'revision':
-      return [isPresent(key), isUnchanged(key, onlyIf.revision)]
-    default:
-      return onlyIf satisfies never
-  }
+  if (onlyIf.kind === 'value') return [{ key, target: content, result: equal, value: onlyIf.value }]
+  if (onlyIf.kind === 'revision') return [isPresent(key), isUnchanged(key, onlyIf.revision)]
+  return [{ absent: isAbsent, present: isPresent }[onlyIf.kind](key)]
 }

@@ -373,22 +373,15 @@ export function shouldRestart(rules: ServiceRules, { result, mainExit }: Service
   if (result === 'start-limit-hit') return false
   if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
   if (mainExit !== undefined && includes(rules.restartForceExits, mainExit)) return true
-  switch (rules.restart) {
-    case 'no':
-    case 'on-watchdog':
-      // There is no watchdog here, because it needs sd_notify.
-      return false
-    case 'always':
-      return result !== 'exec-condition'
-    case 'on-success':
-      return result === 'success'
-    case 'on-failure':
-      return result !== 'success' && result !== 'exec-condition'
-    case 'on-abnormal':
-      return result !== 'success' && result !== 'exec-condition' && result !== 'exit-code'
-    case 'on-abort':
-      return result === 'signal'
-    default:
-      return rules.restart satisfies never
-  }
+  const isFailure = result !== 'success' && result !== 'exec-condition'
+  return {
+    no: false,
+    // There is no watchdog here, because it needs sd_notify.
+    'on-watchdog': false,
+    always: result !== 'exec-condition',
+    'on-success': result === 'success',
+    'on-failure': isFailure,
+    'on-abnormal': isFailure && result !== 'exit-code',
+    'on-abort': result === 'signal',
+  }[rules.restart]
 }

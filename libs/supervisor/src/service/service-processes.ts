@@ -9,6 +9,7 @@ import type { Environment } from '@cluster/unit-file'
 import type { ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import { orUndefined } from '../best-effort.ts'
+import type { UnitLog } from '../unit-log.ts'
 import { isAlive, listProcesses, type ProcessIdentity, processesOfUnit, readProcess } from './process-table.ts'
 import {
   type ProcessRole,
@@ -94,24 +95,13 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     for (const effect of step.effects) runEffect(effect, before)
   }
 
-  function runEffect(effect: ServiceEffect, before: ServiceState): void {
-    switch (effect.type) {
-      case 'spawn':
-        spawn(effect.role, effect.place)
-        return
-      case 'kill':
-        events.push({ type: 'signalled', waits: kill(effect) })
-        return
-      case 'kill-control':
-        if (before.controlPid !== undefined) signal(before.controlPid, 9)
-        return
-      case 'restart-due':
-        options.onRestartDue()
-        return
-      default:
-        effect satisfies never
-    }
-  }
+  const runEffect = (effect: ServiceEffect, before: ServiceState): unknown =>
+    match(effect)
+      .with({ type: 'spawn' }, ({ role, place }) => spawn(role, place))
+      .with({ type: 'kill' }, (killing) => events.push({ type: 'signalled', waits: kill(killing) }))
+      .with({ type: 'kill-control' }, () => before.controlPid !== undefined && signal(before.controlPid, 9))
+      .with({ type: 'restart-due' }, () => options.onRestartDue())
+      .exhaustive()
 
   function spawn(role: ProcessRole, { key, index }: CommandRef): void {
     const command = definition?.commands[key][index]
@@ -234,12 +224,7 @@ function signalService(
 }
 
 /** Logs process exits and state changes with systemd's wording. */
-function report(
-  say: ServiceProcessesOptions['say'],
-  event: ServiceEvent,
-  before: ServiceState,
-  state: ServiceState,
-): void {
+function report(say: UnitLog['say'], event: ServiceEvent, before: ServiceState, state: ServiceState): void {
   if (event.type === 'exited') {
     const place = event.role === 'main' ? before.mainCommand : before.controlCommand
     if (place === undefined) return
