@@ -85,6 +85,14 @@ describe('runPartOnEventLoop', () => {
     expect(order).toEqual(['step', 'write', 'block'])
   })
 
+  it('does not wait while steps find work, even if its time for blocking has run out', async () => {
+    const { queue, ended, finish, signal } = start({ hasWork: () => false, sleepMs: () => Number.POSITIVE_INFINITY })
+    const slowStep = (): void => void Atomics.wait(new Int32Array(createWakeMemory()), 0, 0, 15)
+    queue.push(...Array.from({ length: 18 }, () => slowStep), finish)
+    signal()
+    await expect(ended).resolves.toBeUndefined()
+  })
+
   it('rejects with the error of a step', async () => {
     const { queue, ended, notifyInput } = start()
     queue.push(() => {

@@ -87,9 +87,10 @@ export function runPartOnEventLoop(
     const turn = (): void => {
       if (hasEnded) return
       try {
+        if (!isWaiting) runBlocking(part, word)
+        // Always last: a step can leave work that `hasWork` does not see, so the thread may wait only after an idle step.
         let steps = 0
         while (steps < stepsPerTurn && part.step()) steps += 1
-        if (steps > 0 && !isWaiting) runBlocking(part, word)
         if (part.isOver) end(resolve)
         else if (steps === stepsPerTurn) schedule()
         // In a later tick, because the frames of this turn are written in the next one.
