@@ -53,15 +53,9 @@ const keySteps = (user: string, label: string, keys: readonly string[] = []): re
 function importSteps(user: User, name: string, label: string): readonly Step[] {
   const { coreos_ssh_import_github: account, coreos_ssh_import_github_users: accounts = [] } = user
   const url = user.coreos_ssh_import_url
-  return [
-    ...[account ?? '', ...accounts]
-      .filter((one) => one !== '')
-      .map((one) => ({
-        kind: 'import-keys' as const,
-        user: name,
-        label: `github-${one}`,
-        url: `https://api.github.com/users/${encodeURIComponent(one)}/keys`,
-      })),
-    ...(url === undefined ? [] : [{ kind: 'import-keys' as const, user: name, label: `${label}-${name}`, url }]),
-  ]
+  const fromGitHub = [account ?? '', ...accounts]
+    .filter((login) => login !== '')
+    .map((login) => ({ label: `github-${login}`, url: `https://api.github.com/users/${encodeURIComponent(login)}/keys` }))
+  const sources = url === undefined ? fromGitHub : [...fromGitHub, { label: `${label}-${name}`, url }]
+  return sources.map((source) => ({ kind: 'import-keys', user: name, ...source }))
 }

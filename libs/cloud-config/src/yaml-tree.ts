@@ -97,7 +97,7 @@ export function readYaml(source: string): Result<YamlNode | undefined, readonly 
   const [first, second] = [...new Composer(composerOptions).compose(tokens)]
   if (first === undefined) return ok(undefined)
   const error = first.errors[0] ?? second?.errors.find(({ code }) => code === 'UNEXPECTED_TOKEN')
-  if (error === undefined) return new TreeBuilder(first, text, lines).build()
+  if (error === undefined) return buildTree(first, text, lines)
   return fault(error.pos[0], error.message, remedies[error.code] ?? 'correct the line, or the one above it')
 }
 
@@ -126,104 +126,84 @@ function tooDeep(tokens: readonly CST.Token[]): number | undefined {
 }
 
 /** Makes one tree of a document. Aliases share the node that they name. */
-class TreeBuilder {
-  readonly #document: Document.Parsed
-  readonly #text: string
-  readonly #lines: LineCounter
-  readonly #anchors = new Map<string, unknown>()
-  readonly #built = new Map<unknown, YamlNode>()
+function buildTree(document: Document.Parsed, source: string, lines: LineCounter): Result<YamlNode | undefined, readonly YamlError[]> {
+  const anchors = new Map<string, unknown>()
+  const cache = new Map<unknown, YamlNode>()
   /** Nodes whose content is being built. */
-  readonly #open = new Set<unknown>()
-  readonly #faults: YamlError[] = []
-  #mergedEntries = 0
+  const open = new Set<unknown>()
+  const faults: YamlError[] = []
+  let mergedEntries = 0
 
-  constructor(document: Document.Parsed, text: string, lines: LineCounter) {
-    this.#document = document
-    this.#text = text
-    this.#lines = lines
+  function fault(line: number, message: string, remedy: string, kind: YamlError['kind'] = 'yaml'): void {
+    faults.push({ line, kind, message, remedy })
   }
 
-  build(): Result<YamlNode | undefined, readonly YamlError[]> {
-    // The last anchor of a name counts, also for an alias in front of it.
-    visit(this.#document, {
-      Node: (_, node) => {
-        if (!isAlias(node) && node.anchor !== undefined) this.#anchors.set(node.anchor, node)
-      },
-    })
-    const root = this.#document.contents === null ? undefined : this.#node(this.#document.contents, 1)
-    return this.#faults.length > 0 ? err(this.#faults) : ok(root)
-  }
-
-  #fault(line: number, message: string, remedy: string, kind: YamlError['kind'] = 'yaml'): void {
-    this.#faults.push({ line, kind, message, remedy })
-  }
-
-  #lineOf(node: unknown, otherwise: number): number {
+  function lineOf(node: unknown, otherwise: number): number {
     const range = isNode(node) ? node.range : undefined
-    return range == null ? otherwise : this.#lines.linePos(range[0]).line
+    return range == null ? otherwise : lines.linePos(range[0]).line
   }
 
   /** @param line the fallback for a node without a source range */
-  #node(node: unknown, line: number): YamlNode {
-    const built = this.#built.get(node)
+  function build(node: unknown, line: number): YamlNode {
+    const built = cache.get(node)
     if (built !== undefined) return built
-    const place = this.#lineOf(node, line)
-    if (isAlias(node)) return this.#named(node.source, place)
-    this.#open.add(node)
-    const made = this.#make(node, place)
-    this.#open.delete(node)
-    this.#built.set(node, made)
+    const place = lineOf(node, line)
+    if (isAlias(node)) return resolveAlias(node.source, place)
+    open.add(node)
+    const made = buildNew(node, place)
+    open.delete(node)
+    cache.set(node, made)
     return made
   }
 
-  #make(node: unknown, line: number): YamlNode {
-    if (isSeq(node)) return { kind: 'list', line, items: node.items.map((item) => this.#node(item, line)) }
-    if (!isMap(node)) return isScalar(node) ? this.#scalar(node, line) : nothing(line)
+  function buildNew(node: unknown, line: number): YamlNode {
+    if (isSeq(node)) return { kind: 'list', line, items: node.items.map((item) => build(item, line)) }
+    if (!isMap(node)) return isScalar(node) ? buildScalar(node, line) : nothing(line)
     const entries: YamlEntry[] = []
-    for (const { key, value } of node.items) this.#addEntry(entries, key, value, line)
+    for (const { key, value } of node.items) addEntry(entries, key, value, line)
     return { kind: 'map', line, entries }
   }
 
-  #named(anchor: string, line: number): YamlNode {
-    const node = this.#anchors.get(anchor)
+  function resolveAlias(anchor: string, line: number): YamlNode {
+    const node = anchors.get(anchor)
     if (node === undefined)
-      this.#fault(line, `nothing is named &${anchor}`, `put the value in quotes, or write &${anchor} before a value`)
-    else if (this.#open.has(node)) this.#fault(line, `&${anchor} contains itself`, `remove *${anchor}`)
-    else return this.#node(node, line)
+      fault(line, `nothing is named &${anchor}`, `put the value in quotes, or write &${anchor} before a value`)
+    else if (open.has(node)) fault(line, `&${anchor} contains itself`, `remove *${anchor}`)
+    else return build(node, line)
     return nothing(line)
   }
 
-  #addEntry(entries: YamlEntry[], keyNode: unknown, valueNode: unknown, above: number): void {
-    const line = this.#lineOf(keyNode, above)
-    const value = this.#node(valueNode, line)
+  function addEntry(entries: YamlEntry[], keyNode: unknown, valueNode: unknown, above: number): void {
+    const line = lineOf(keyNode, above)
+    const value = build(valueNode, line)
     const isMerge = isScalar(keyNode) && keyNode.type === 'PLAIN' && keyNode.value === '<<' && keyNode.tag === undefined
-    const key = this.#node(keyNode, line)
-    if (isMerge) this.#merge(entries, value, line)
+    const key = build(keyNode, line)
+    if (isMerge) merge(entries, value, line)
     else if (key.kind === 'scalar') entries.push({ key: key.text, line, value, isMerged: false })
     else {
       const remedy = 'fill in the template if this is one, or put the text in quotes'
-      this.#fault(line, 'a list or a map cannot be a key', remedy, 'unreadable-key')
+      fault(line, 'a list or a map cannot be a key', remedy, 'unreadable-key')
     }
   }
 
-  #merge(entries: YamlEntry[], from: YamlNode, line: number): void {
+  function merge(entries: YamlEntry[], from: YamlNode, line: number): void {
     const maps = from.kind === 'list' ? from.items.toReversed() : [from]
     for (const map of maps) {
       if (map.kind !== 'map') {
-        this.#fault(line, '<< takes a map, or a list of maps', 'name a map: <<: *name')
+        fault(line, '<< takes a map, or a list of maps', 'name a map: <<: *name')
         return
       }
-      this.#mergedEntries += map.entries.length
-      if (this.#mergedEntries > mergedEntriesMax) {
-        this.#fault(line, '<< repeats too many keys', `repeat at most ${mergedEntriesMax}`, 'too-large')
+      mergedEntries += map.entries.length
+      if (mergedEntries > mergedEntriesMax) {
+        fault(line, '<< repeats too many keys', `repeat at most ${mergedEntriesMax}`, 'too-large')
         return
       }
       entries.push(...map.entries.map((entry) => ({ ...entry, isMerged: true })))
     }
   }
 
-  #scalar(node: Scalar, line: number): YamlScalar {
-    const text = this.#textOf(node)
+  function buildScalar(node: Scalar, line: number): YamlScalar {
+    const text = textOf(node)
     const tag = node.tag?.replace('tag:yaml.org,2002:', '!!')
     const plain = node.type === 'PLAIN' && tag === undefined
     const textLine = node.type === 'BLOCK_LITERAL' ? line + 1 : undefined
@@ -231,22 +211,31 @@ class TreeBuilder {
     if (tag === '!!binary') {
       const bytes = decodeBase64(text)
       if (bytes !== undefined) return { kind: 'scalar', line, text: decodeBytes(bytes), value: { type: 'text' } }
-      this.#fault(line, '!!binary is not followed by base64', 'encode the value with base64, or remove !!binary')
+      fault(line, '!!binary is not followed by base64', 'encode the value with base64, or remove !!binary')
     }
     const wanted = tag === undefined ? undefined : taggedTypes[tag]
     if (wanted === undefined) return { kind: 'scalar', line, text, value: { type: 'text' }, textLine }
     const value = readPlainScalar(text)
-    if (value.type !== wanted) this.#fault(line, `the value is not of type ${tag}`, `remove ${tag}`)
+    if (value.type !== wanted) fault(line, `the value is not of type ${tag}`, `remove ${tag}`)
     return { kind: 'scalar', line, text, value }
   }
 
-  #textOf(node: Scalar): string {
+  function textOf(node: Scalar): string {
     const text = String(node.value ?? '')
     const isBlock = node.type === 'BLOCK_LITERAL' || node.type === 'BLOCK_FOLDED'
     // The parser adds a final newline to a block scalar at the end of a file that has none; remove it.
-    const isCut = isBlock && !this.#text.endsWith('\n') && (node.range?.[1] ?? 0) >= this.#text.length
+    const isCut = isBlock && !source.endsWith('\n') && (node.range?.[1] ?? 0) >= source.length
     return isCut && text.endsWith('\n') ? text.slice(0, -1) : text
   }
+
+  // The last anchor of a name counts, also for an alias in front of it.
+  visit(document, {
+    Node: (_, node) => {
+      if (!isAlias(node) && node.anchor !== undefined) anchors.set(node.anchor, node)
+    },
+  })
+  const root = document.contents === null ? undefined : build(document.contents, 1)
+  return faults.length > 0 ? err(faults) : ok(root)
 }
 
 const taggedTypes: Readonly<Record<string, ScalarValue['type']>> = {

@@ -223,16 +223,7 @@ class Scanner {
 const closed = (frame: Frame): GoJson =>
   frame.kind === 'array' ? { kind: 'array', items: frame.items } : { kind: 'object', fields: frame.fields }
 
-const escapes = new Map([
-  ['"', '"'],
-  ['\\', '\\'],
-  ['/', '/'],
-  ['b', '\b'],
-  ['f', '\f'],
-  ['n', '\n'],
-  ['r', '\r'],
-  ['t', '\t'],
-])
+const escapes = new Map(Object.entries({ '"': '"', '\\': '\\', '/': '/', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }))
 
 /** Go quotes a byte as the rune with that code point. */
 function quoteCharacter(character: string): ByteString {

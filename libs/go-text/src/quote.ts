@@ -1,16 +1,9 @@
 /** Go's `%q` quoting: strings in double quotes, runes in single quotes. */
 import { type ByteString, byteStringOf, textOf, utf8SequenceLength } from '@cluster/prelude'
 
-const namedEscapes: ReadonlyMap<number, string> = new Map([
-  [0x07, '\\a'],
-  [0x08, '\\b'],
-  [0x09, '\\t'],
-  [0x0a, '\\n'],
-  [0x0b, '\\v'],
-  [0x0c, '\\f'],
-  [0x0d, '\\r'],
-  [0x5c, '\\\\'],
-])
+const namedEscapes: ReadonlyMap<string, string> = new Map(
+  Object.entries({ '\x07': 'a', '\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f', '\r': 'r', '\\': '\\' }),
+)
 
 /** The text as Go's `strconv.Quote` writes it: printable characters as they are, the others escaped. */
 export const goQuote = (text: string): string => `"${Array.from(text, (char) => goEscape(char, '"')).join('')}"`
@@ -35,9 +28,8 @@ export const goQuoteRune = (char: string): string => `'${goEscape(/\p{Cs}/u.test
 
 function goEscape(char: string, quote: string): string {
   const code = char.codePointAt(0) ?? 0
-  if (char === quote) return `\\${quote}`
-  const named = namedEscapes.get(code)
-  if (named !== undefined) return named
+  const named = char === quote ? quote : namedEscapes.get(char)
+  if (named !== undefined) return `\\${named}`
   // Go's IsPrint: letters, marks, numbers, punctuation, symbols, and of all blanks only the ASCII one.
   if (char === ' ' || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(char)) return char
   if (code < 0x20 || code === 0x7f) return `\\x${hex(code, 2)}`

@@ -6,30 +6,23 @@ import { findHostUnitFile, isImplicitSlice, targetOf } from './host-unit-files.t
 import { isUpWithoutFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
-export type NameConflicts = {
-  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
-  readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
-  /**
-   * Asserts that the host has no unit called `name`.
-   *
-   * @param name `unitName` itself or one of its aliases
-   * @throws SystemdError `systemd/name-taken`, or `systemd/refused` if the name is masked
-   */
-  readonly requireFree: (name: string, unitName: string) => Promise<void>
-}
+export type NameConflicts = ReturnType<typeof createNameConflicts>
 
 /** @param directory the real path of our unit directory, with symlinks resolved */
-export function createNameConflicts(
-  directory: string,
-  { folders, connection }: Pick<SystemdClient, 'folders' | 'connection'>,
-): NameConflicts {
+export function createNameConflicts(directory: string, { folders, connection }: SystemdClient) {
   const realPathOf = (name: string): string => join(directory, name)
 
+  /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   async function ownerOf(name: string, fragmentPath: string): Promise<string | undefined> {
     const target = fragmentPath === '' ? undefined : await targetOf(fragmentPath)
     return target === undefined || target === realPathOf(name) ? undefined : fragmentPath
   }
 
+  /**
+   * Asserts that the host has no unit called `name`, which is `unitName` itself or one of its aliases.
+   *
+   * @throws SystemdError `systemd/name-taken`, or `systemd/refused` if the name is masked
+   */
   async function requireFree(name: string, unitName: string): Promise<void> {
     const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
     if (owner?.isMask === true) throw maskedError(`load of ${unitName}`, name, owner.path)

@@ -15,14 +15,6 @@ import {
 } from './unit-properties.ts'
 import { applyProperties, createWatchedUnit, inactiveRuntime, type WatchedUnit } from './watched-unit.ts'
 
-export type UnitReader = {
-  /** Adds the units to the cache, references them and reads their state, unless this connection already has. */
-  readonly add: (names: readonly string[]) => Promise<void>
-  /** Refreshes all units after a daemon-reload. */
-  readonly reread: () => Promise<void>
-  /** Resolves when the reads that were started so far have finished. */
-  readonly idle: () => Promise<unknown>
-}
 
 export type UnitReaderOptions = {
   readonly units: Map<string, WatchedUnit>
@@ -41,7 +33,7 @@ export type UnitReaderOptions = {
  */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
-export function createUnitReader(options: UnitReaderOptions): UnitReader {
+export function createUnitReader(options: UnitReaderOptions) {
   const { units, connection, ownerOf, queued, settle, publish } = options
   const { property, ofUnit, ofType } = createPropertyReader(connection)
 
@@ -53,6 +45,7 @@ export function createUnitReader(options: UnitReaderOptions): UnitReader {
     return turn
   }
 
+  /** Adds the units to the cache, references them and reads their state, unless this connection already has. */
   async function add(names: readonly string[]): Promise<void> {
     const bus = connection()
     if (names.every((name) => units.get(name)?.heldBy === bus)) return
@@ -167,6 +160,7 @@ export function createUnitReader(options: UnitReaderOptions): UnitReader {
     }
   }
 
+  /** Refreshes all units after a daemon-reload. */
   const reread = (): Promise<void> =>
     serialized(async () => {
       const bus = connection()
@@ -177,7 +171,10 @@ export function createUnitReader(options: UnitReaderOptions): UnitReader {
       await readAll(held, readChanged)
     })
 
-  return { add, reread, idle: () => reading }
+  /** Resolves when the reads that were started so far have finished. */
+  const idle = (): Promise<unknown> => reading
+
+  return { add, reread, idle }
 }
 
 /** Infers a job's result from the unit's state, when its `JobRemoved` signal was missed. */

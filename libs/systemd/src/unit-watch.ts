@@ -73,10 +73,8 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
       return
     }
     earlyEnds.set(path, result)
-    for (const oldest of earlyEnds.keys()) {
-      if (earlyEnds.size <= earlyEndsMax) break
-      earlyEnds.delete(oldest)
-    }
+    const [oldest = ''] = earlyEnds.keys()
+    if (earlyEnds.size > earlyEndsMax) earlyEnds.delete(oldest)
   }
 
   function queued(name: string, kind: JobKind, path: unknown): void {

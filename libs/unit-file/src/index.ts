@@ -78,7 +78,7 @@ export {
   pathRemark,
 } from './names/escape.ts'
 export { expandInstallSpecifiers, expandSpecifiers } from './names/specifiers.ts'
-export { isLoadableName, templateName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
+export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
 export { plainWords, splitWords } from './syntax/words.ts'

@@ -136,11 +136,8 @@ export function linkUnits(tree: UnitTree, paths: readonly string[], options: Ins
   if (!typed.ok) return refused(run, typed.error)
   const relative = typed.value.find((path) => !path.startsWith('/'))
   if (relative !== undefined) {
-    return refused(
-      run,
-      'Link argument must contain at least one directory separator.',
-      `If you intended to link a file in the current directory, try ./${relative} instead.`,
-    )
+    const hint = `If you intended to link a file in the current directory, try ./${relative} instead.`
+    return refused(run, 'Link argument must contain at least one directory separator.', hint)
   }
   for (const path of typed.value) {
     const failure = linkFailure(run, path)
@@ -332,16 +329,13 @@ type Applied = Result<number, 'failed'>
 function apply(run: Run, info: InstallInfo): Applied {
   const path = info.path ?? ''
   if (!isInDirectories(run, path) && !link(run, `${run.directory}/${info.name}`, path, 'kept').ok) return err('failed')
-  let result = applyAliases(run, info, path)
-  for (const [words, suffix] of [
-    [info.wantedBy, 'wants'],
-    [info.requiredBy, 'requires'],
-  ] as const) {
-    const applied = applyDependencies(run, info, path, words, suffix)
-    // The first list that requests any symlink determines the result.
-    if (result.ok && result.value === 0) result = applied
-  }
-  return result
+  const results = [
+    applyAliases(run, info, path),
+    applyDependencies(run, info, 'wants'),
+    applyDependencies(run, info, 'requires'),
+  ]
+  // The first list that requests any symlink determines the result.
+  return results.find((result) => !result.ok || result.value > 0) ?? ok(0)
 }
 
 function applyAliases(run: Run, info: InstallInfo, path: string): Applied {
@@ -357,13 +351,8 @@ function applyAliases(run: Run, info: InstallInfo, path: string): Applied {
   return failed ? err('failed') : ok(count)
 }
 
-function applyDependencies(
-  run: Run,
-  info: InstallInfo,
-  path: string,
-  words: readonly string[],
-  suffix: 'wants' | 'requires',
-): Applied {
+function applyDependencies(run: Run, info: InstallInfo, suffix: 'wants' | 'requires'): Applied {
+  const words = suffix === 'wants' ? info.wantedBy : info.requiredBy
   if (words.length === 0) return ok(0)
   const name = nameForSpecifiers(info)
   if (info.defaultInstance !== undefined) {
@@ -379,7 +368,7 @@ function applyDependencies(
     else if (kind === undefined) note(run, 'bad-name', wanting.value)
     else if (kind === 'plain' && templateOf(name) === name) note(run, 'no-template', wanting.value)
     else {
-      link(run, `${run.directory}/${wanting.value}.${suffix}/${name}`, path, 'replaced')
+      link(run, `${run.directory}/${wanting.value}.${suffix}/${name}`, info.path ?? '', 'replaced')
       if (!isInstalled(run, wanting.value)) run.absentUnits.add(wanting.value)
     }
   }
@@ -477,12 +466,7 @@ function stateByLinks(
 }
 
 /** The symlinks in a unit directory that enable the unit or are aliases of it. */
-function linksTo(
-  tree: UnitTree,
-  directory: string,
-  name: string,
-  isBelowFile: boolean,
-): { readonly names: readonly string[]; readonly sameName: boolean } {
+function linksTo(tree: UnitTree, directory: string, name: string, isBelowFile: boolean) {
   const names: string[] = []
   let sameName = false
   for (const entry of tree.list(directory).filter((file) => !isIgnoredFile(file))) {

@@ -16,10 +16,7 @@ import { addLineFix, atValue, fix, insertBelow } from './place.ts'
 import type { LintedSet, LintRules } from './rule.ts'
 
 /** A dependency that must be on the same machine. */
-type Need = {
-  readonly written: string
-  readonly loaded: string
-  readonly at: PlacedName['at']
+type Need = Omit<PlacedName, 'assignment'> & {
   /** The assignment that declares it: `Requires=db.service`. */
   readonly by: string
   /** What happens to the unit if the dependency is missing. */
@@ -28,26 +25,19 @@ type Need = {
   readonly isMade: boolean
 }
 
-const lossBy: Readonly<Record<string, (unit: string) => string>> = {
-  Requires: (unit) => `${unit} does not start`,
-  BindsTo: (unit) => `${unit} does not start`,
-  BindTo: (unit) => `${unit} does not start`,
-  Requisite: (unit) => `${unit} does not start`,
-  PartOf: (unit) => `stopping it does not stop ${unit}`,
-  OnFailure: (unit) => `a failure of ${unit} starts nothing`,
-  OnSuccess: (unit) => `the end of ${unit} starts nothing`,
-}
+/** What happens to a unit if its dependency is on another machine, by the key of the dependency. */
+const lossesOf = ({ name }: LintedUnit) => ({
+  'Requires BindsTo BindTo Requisite': `${name} does not start`,
+  PartOf: `stopping it does not stop ${name}`,
+  OnFailure: `a failure of ${name} starts nothing`,
+  OnSuccess: `the end of ${name} starts nothing`,
+})
 
 function needsOf(unit: LintedUnit): readonly Need[] {
-  const needs = Object.entries(lossBy).flatMap(([key, loss]) =>
-    dependenciesOf(unit, key).map(({ written, loaded, at }) => ({
-      written,
-      loaded,
-      at,
-      by: `${key}=${written}`,
-      loss: loss(unit.name),
-      isMade: /^On/.test(key),
-    })),
+  const needs = Object.entries(lossesOf(unit)).flatMap(([keys, loss]) =>
+    dependenciesOf(unit, ...keys.split(' ')).map(({ assignment: { key }, ...name }): Need => {
+      return { ...name, by: `${key}=${name.written}`, loss, isMade: key.startsWith('On') }
+    }),
   )
   const trigger = triggerOf(unit)
   if (trigger === undefined || unit.main === undefined) return needs

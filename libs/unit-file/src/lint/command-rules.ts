@@ -1,4 +1,4 @@
-/** Commands: UF042 to UF055, UF120. Rules: docs/rules/unit-files.md §4.1, §4.2. */
+/** Lint rules for commands: UF042 to UF055, UF120. Rules: docs/rules/unit-files.md §4.1, §4.2. */
 
 import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'
@@ -172,8 +172,7 @@ function variablesOf(unit: LintedUnit): Variables {
   const section = typeSectionOf(unit.type)
   const names = new Set<string>()
   for (const { value } of valuesOf(unit, section, 'Environment')) {
-    const words = splitWords(value, escapedWords)
-    for (const word of words.ok ? words.value : []) names.add(word.slice(0, word.indexOf('=')))
+    for (const word of valueOr(splitWords(value, escapedWords), [])) names.add(word.slice(0, word.indexOf('=')))
   }
   for (const { value } of valuesOf(unit, section, 'PassEnvironment')) {
     for (const name of value.split(/\s+/)) names.add(name)
@@ -187,12 +186,12 @@ function variablesOf(unit: LintedUnit): Variables {
 
 function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const known = variablesOf(unit)
-  for (const { block, key, command } of eachCommand(file)) {
+  for (const { block, command } of eachCommand(file)) {
     if (command.prefixes.includes(':')) continue
     const script = scriptOf(command)
     for (const word of command.args) {
       if (word === script) yield* scriptVariables(block, word, known)
-      else yield* wordVariables(block, key, word, known, { inShell: script !== undefined })
+      else yield* wordVariables(word, known, command)
     }
   }
 }
@@ -212,11 +211,8 @@ function* scriptVariables(block: Block, script: PlacedWord, known: Variables): I
   }
   const lead = /^["']?\$(?=[^$])/.exec(script.raw)
   if (lead !== null && !/^["']?\$(?:\{\w+\}|\w+["']?$)/.test(script.raw) && /^\$[^{]/.test(script.word)) {
-    yield doubled(
-      lead[0].length - 1,
-      1,
-      `systemd takes “${truncateForMessage(script.word)}” for one variable, and the script is lost`,
-    )
+    const message = `systemd takes “${truncateForMessage(script.word)}” for one variable, and the script is lost`
+    yield doubled(lead[0].length - 1, 1, message)
   }
   for (const { index, 0: text, 1: name = '' } of script.raw.matchAll(/(?<!\$)(?:\$\$)*\$\{(\w+)\}/g)) {
     const at = index + text.indexOf('${')
@@ -229,13 +225,8 @@ function* scriptVariables(block: Block, script: PlacedWord, known: Variables): I
   }
 }
 
-function* wordVariables(
-  block: Block,
-  key: string,
-  word: PlacedWord,
-  known: Variables,
-  { inShell }: { readonly inShell: boolean },
-): Iterable<RuleFinding> {
+function* wordVariables(word: PlacedWord, known: Variables, command: PlacedCommand): Iterable<RuleFinding> {
+  const { block } = word
   const text = word.word.replaceAll('$$', '__')
   const whole = /^\$([A-Za-z_]\w*)$/.exec(text)?.[1]
   const used = [...text.matchAll(/\$\{([A-Za-z_]\w*)\}/g)].map(([, name = '']) => name)
@@ -244,12 +235,12 @@ function* wordVariables(
     yield {
       id: 'UF052',
       range: wordRange(word),
-      message: `${unset} is never set: ${key}= gets ${whole === undefined ? 'an empty text in its place' : 'no such argument'}`,
+      message: `${unset} is never set: ${block.key}= gets ${whole === undefined ? 'an empty text in its place' : 'no such argument'}`,
       remedy: `set it by Environment=${unset}=… or EnvironmentFile=`,
     }
   }
   // A word with spaces is probably a script, whose `$` is meant for the shell.
-  if (inShell || /\s/.test(text)) return
+  if (scriptOf(command) !== undefined || /\s/.test(text)) return
   const glued = /(?:^|[^\\])\$([A-Za-z_]\w*)/.exec(text)
   const name = glued?.[1]
   if (glued === null || name === undefined || whole !== undefined) return

@@ -1,4 +1,4 @@
-/** Dependencies: UF080 to UF090. Rules: docs/rules/unit-files.md §9. */
+/** Lint rules for dependencies: UF080 to UF090. Rules: docs/rules/unit-files.md §9. */
 
 import { isUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
 import { plainRawWords, wordList, wordSet } from '../syntax/words.ts'

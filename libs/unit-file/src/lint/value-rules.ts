@@ -313,11 +313,8 @@ function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
 }
 
 /** Reports obsolete keys. Those that were only renamed get a fix. */
-function* obsoleteKeys(
-  { assignments }: LintedFile,
-  unit: LintedUnit,
-  { systemdVersion = 252 }: LintContext,
-): Iterable<RuleFinding> {
+function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: LintContext): Iterable<RuleFinding> {
+  const { systemdVersion = 252 } = context
   for (const { section, block, key, value, option } of assignments) {
     const { replacedBy } = option
     if (replacedBy !== undefined && !replacedBy.endsWith(' in [Unit]')) {

@@ -2,6 +2,7 @@
  * Unit names for paths that are too long: a prefix of the escaped path plus a hash of all of it, as systemd does since
  * version 251. The hash is SipHash-2-4 (Aumasson and Bernstein, 2012) with a fixed key.
  */
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { encodeText } from '../syntax/byte-text.ts'
 
 const nameBytesMax = 255
@@ -21,10 +22,7 @@ export function hashedName(name: string): string {
 /** Whether a plain name has the form of `hashedName`, so that no path can be read from it. */
 export const isHashedName = (name: string): boolean => /._[0-9a-f]{16}\.[a-z]+$/s.test(name) && !name.includes('@')
 
-function littleEndianHex(value: bigint): string {
-  const digits = value.toString(16).padStart(hashDigits, '0')
-  return (digits.match(/../g) ?? []).reverse().join('')
-}
+const littleEndianHex = (value: bigint): string => bytesToHex(hexToBytes(value.toString(16).padStart(hashDigits, '0')).reverse())
 
 /** SipHash-2-4 of the bytes plus a terminating NUL, which systemd includes. */
 function sipHash(text: Uint8Array): bigint {

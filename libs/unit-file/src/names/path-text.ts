@@ -16,11 +16,8 @@ export function simplifyPath(path: string): string {
 }
 
 /** Whether the path has no `.`, `..` or empty components and is within the kernel's length limits. */
-export function isNormalizedPath(path: string): boolean {
-  if (path === '' || path === '.' || path.startsWith('./') || path.endsWith('/.')) return false
-  if (path.includes('/./') || path.includes('//') || byteLength(path) > pathBytesMax) return false
-  return path.split('/').every((part) => part !== '..' && byteLength(part) <= componentBytesMax)
-}
+export const isNormalizedPath = (path: string): boolean =>
+  path !== '' && !/(?:^|\/)\.\.?(?:\/|$)|\/\//.test(path) && isPathLength(path)
 
 /** Whether the path and each of its components are within the kernel's length limits. */
 export const isPathLength = (path: string): boolean =>

@@ -79,28 +79,19 @@ export type SpecifierError = {
  *
  * @param unitName the name of the loaded unit; for an alias, that of its target
  */
-export function expandSpecifiers(
-  unitName: string,
-  text: string,
-  context: SpecifierContext,
-): Result<string, SpecifierError> {
-  return expand(unitName, text, (specifier, unit) => lookUp(specifier, unit, context))
-}
+export const expandSpecifiers = (unitName: string, text: string, context: SpecifierContext): Expansion =>
+  expand(unitName, text, (specifier, unit) => lookUp(specifier, unit, context))
 
 /** Specifiers that `enable` expands in `[Install]`: those of the name and of the machine, none of paths. */
 const installSpecifiers = /[ijnNpaAbBHlqmMovwWgGuU]/
 
 /** `expandSpecifiers` as `systemctl enable` does it in `[Install]`, where only some of them are known. */
-export function expandInstallSpecifiers(
-  unitName: string,
-  text: string,
-  context: SpecifierContext,
-): Result<string, SpecifierError> {
-  return expand(unitName, text, (specifier, unit) =>
+export const expandInstallSpecifiers = (unitName: string, text: string, context: SpecifierContext): Expansion =>
+  expand(unitName, text, (specifier, unit) =>
     installSpecifiers.test(specifier) ? lookUp(specifier, unit, context) : unknown,
   )
-}
 
+type Expansion = Result<string, SpecifierError>
 type Value = Result<string, { readonly kind: EscapeError['kind'] | 'no-file' }> | typeof unknown
 const unknown = 'unknown-specifier'
 
@@ -108,11 +99,7 @@ const unknown = 'unknown-specifier'
 const noValueMessage = (kind: string): string =>
   ({ hashed: 'File name too long', 'no-file': 'No such file or directory' })[kind] ?? 'Invalid argument'
 
-function expand(
-  unitName: string,
-  text: string,
-  valueFor: (specifier: string, unit: UnitNameParts) => Value,
-): Result<string, SpecifierError> {
+function expand(unitName: string, text: string, valueFor: (specifier: string, unit: UnitNameParts) => Value): Expansion {
   if (!text.includes('%')) return ok(text)
   const unit = parseUnitName(unitName)
   if (!unit.ok) return err({ kind: 'invalid-unit-name', specifier: '', message: unit.error.message })

@@ -155,8 +155,8 @@ function dependenciesOf(
 ): Pick<LoadedUnit, 'wants' | 'requires'> {
   const merged = (key: string, links: readonly string[]): readonly string[] => {
     const names = [...(dependencies.get(key) ?? []), ...links].map((name) => {
-      const parts = parseUnitName(name)
-      return parts.ok ? findUnit(files, parts.value).id : name
+      const parts = unitNameParts(name)
+      return parts === undefined ? name : findUnit(files, parts).id
     })
     return [...new Set(names)].sort(compareBytes)
   }

@@ -129,11 +129,9 @@ function serviceRemarks(unit: UnitToVerify): readonly UnitMessage[] {
   const remarks: string[] = []
   const descriptors = settings.has('Service.USBFunctionDescriptors')
   const strings = settings.has('Service.USBFunctionStrings')
-  if (descriptors && !strings) {
-    remarks.push('Service has USBFunctionDescriptors= setting, but no USBFunctionStrings=. Ignoring.')
-  }
-  if (!descriptors && strings) {
-    remarks.push('Service has USBFunctionStrings= setting, but no USBFunctionDescriptors=. Ignoring.')
+  if (descriptors !== strings) {
+    const [given, missing] = descriptors ? ['Descriptors', 'Strings'] : ['Strings', 'Descriptors']
+    remarks.push(`Service has USBFunction${given}= setting, but no USBFunction${missing}=. Ignoring.`)
   }
   const limited = (value(settings, 'Service.RuntimeMaxSec') ?? 'infinity') !== 'infinity'
   if (limited && serviceType(unit) === 'oneshot') {

@@ -27,12 +27,8 @@ const killEveryMs = 200
 export function createFencer({ clock, hasEnded, stop, kill }: FencerOptions): Fencer {
   const units = new Map<string, FencedUnit>()
 
-  async function enforce(
-    name: string,
-    unit: FencedUnit,
-    { stopAtMs, killAtMs }: FencingDeadline,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async function enforce(name: string, unit: FencedUnit, deadline: FencingDeadline, signal: AbortSignal) {
+    const { stopAtMs, killAtMs } = deadline
     await clock.sleep(stopAtMs - clock.monotonicMs(), signal)
     if (signal.aborted) return
     // The timer may fire slightly early, so mark the deadline as passed explicitly.
