@@ -12,12 +12,12 @@ export type ApplyOptions = Omit<ChangeContext, 'hasChanged'> & {
   readonly complain: (line: string) => void
 }
 
-export type Outcome = { readonly changes: number; readonly failures: number }
+export type ApplyResult = { readonly changes: number; readonly failures: number }
 
 export async function applySteps(
   steps: readonly Step[],
   { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
-): Promise<Outcome> {
+): Promise<ApplyResult> {
   let [changes, failures, isUnread] = [0, 0, false]
   // Whether anything had changed before the first unit command. Starting one unit is no reason to restart another.
   let hasChanged: boolean | undefined

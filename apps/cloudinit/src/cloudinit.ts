@@ -13,10 +13,10 @@ import {
 import { backoffMs, type Clock } from '@cluster/prelude'
 import { applySteps } from './apply-steps.ts'
 import { help, readFlags, type Settings } from './flags.ts'
-import { createGet, type Get } from './get.ts'
 import type { RunProgram } from './host.ts'
+import { createHttpGet, type HttpGet } from './http-get.ts'
 import { withImplicitSteps } from './implicit-steps.ts'
-import type { Source, UserData } from './sources.ts'
+import type { DataSource, UserData } from './sources.ts'
 import { version } from './version.ts'
 import { obsoleteFiles, recordWrittenFiles } from './written-files.ts'
 
@@ -52,9 +52,9 @@ export async function runCloudinit(argv: readonly string[], input: CloudinitInpu
     return 2
   }
   const wrongDocument = ignoreFailure ? 0 : 1
-  let found: { readonly source: Source; readonly userData: UserData }
+  let found: { readonly source: DataSource; readonly userData: UserData }
   let document: Uint8Array
-  const get = createGet(clock, signal)
+  const get = createHttpGet(clock, signal)
   try {
     found = await firstAvailableSource(sources, get, clock, signal)
     const { document: bytes } = found.userData
@@ -73,9 +73,9 @@ export async function runCloudinit(argv: readonly string[], input: CloudinitInpu
 
 type Applying = CloudinitInput &
   Settings & {
-    readonly source: Source
+    readonly source: DataSource
     readonly userData: UserData
-    readonly get: Get
+    readonly get: HttpGet
     readonly complain: (line: string) => void
     readonly wrongDocument: number
   }
@@ -138,12 +138,12 @@ const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): s
  * machine; a missing local file is final.
  */
 async function firstAvailableSource(
-  sources: readonly Source[],
-  get: Get,
+  sources: readonly DataSource[],
+  get: HttpGet,
   clock: Clock,
   signal: AbortSignal,
-): Promise<{ readonly source: Source; readonly userData: UserData }> {
-  const failures = new Map<Source, string>()
+): Promise<{ readonly source: DataSource; readonly userData: UserData }> {
+  const failures = new Map<DataSource, string>()
   for (let retry = 0, waitedMs = 0; ; retry++) {
     const pauseMs = backoffMs({ initialMs: 100, maxMs: 30_000 }, retry)
     for (const source of sources) {

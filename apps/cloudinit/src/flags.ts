@@ -10,6 +10,7 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import {
+  type DataSource,
   fromConfigDrive,
   fromDigitalOcean,
   fromEc2,
@@ -18,7 +19,6 @@ import {
   fromKernel,
   fromPacket,
   fromUrl,
-  type Source,
 } from './sources.ts'
 
 const flags = {
@@ -87,7 +87,7 @@ const isWebAddress = (text: string): boolean => {
 
 const metadataService = 'http://169.254.169.254/'
 
-const oems: Readonly<Record<string, readonly Source[]>> = {
+const oems: Readonly<Record<string, readonly DataSource[]>> = {
   'ec2-compat': [fromEc2(metadataService), fromConfigDrive('/media/configdrive')],
   gce: [fromGce('http://metadata.google.internal/')],
   digitalocean: [fromDigitalOcean(metadataService)],
@@ -95,7 +95,7 @@ const oems: Readonly<Record<string, readonly Source[]>> = {
 }
 
 export type Settings = {
-  readonly sources: readonly Source[]
+  readonly sources: readonly DataSource[]
   readonly workspace: string
   readonly keyLabel: string
   readonly mode: 'apply' | 'dry-run' | 'validate' | 'version' | 'help'
@@ -117,8 +117,8 @@ export function readFlags(argv: readonly string[], kernelCommandLine: () => stri
   if (oem === undefined) throw new Error(`--oem takes one of ${Object.keys(oems).join(', ')}, not "${values.oem}"`)
   const from = (
     key: (typeof flagsWithAddress)[number] | 'fromFile' | 'fromConfigdrive',
-    source: (value: string) => Source,
-  ): readonly Source[] => (given[key] ? [source(values[key])] : [])
+    source: (value: string) => DataSource,
+  ): readonly DataSource[] => (given[key] ? [source(values[key])] : [])
   const modes = [
     ['help', values.help],
     ['version', values.version],

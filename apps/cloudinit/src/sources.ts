@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type { Addresses } from '@cluster/cloud-config'
 import * as v from 'valibot'
-import type { Get } from './get.ts'
+import type { HttpGet } from './http-get.ts'
 
 export type UserData = {
   readonly document: Uint8Array
@@ -13,11 +13,11 @@ export type UserData = {
 }
 
 /** A data source. `fetch` returns `undefined` while the source is unavailable. */
-export type Source = {
+export type DataSource = {
   readonly name: string
   /** A local source is available at once or never, so it is not retried. */
   readonly isLocal?: true
-  readonly fetch: (get: Get) => Promise<UserData | undefined>
+  readonly fetch: (get: HttpGet) => Promise<UserData | undefined>
 }
 
 const nothing: Uint8Array = new Uint8Array()
@@ -57,18 +57,18 @@ function parseMetadata<Schema extends v.GenericSchema>(schema: Schema, bytes = n
 
 const slashed = (url: string): string => (url.endsWith('/') ? url : `${url}/`)
 
-export const fromFile = (path: string): Source => ({
+export const fromFile = (path: string): DataSource => ({
   name: `file ${path}`,
   isLocal: true,
   fetch: async () => (existsSync(path) ? { document: readFileSync(path) } : undefined),
 })
 
-export const fromUrl = (url: string): Source => ({
+export const fromUrl = (url: string): DataSource => ({
   name: url,
   fetch: async (get) => ({ document: (await get(url, { isRequired: true })) ?? nothing }),
 })
 
-export const fromConfigDrive = (drive: string): Source => ({
+export const fromConfigDrive = (drive: string): DataSource => ({
   name: `config drive ${drive}`,
   fetch: async () => {
     const folder = `${drive}/openstack/latest`
@@ -80,7 +80,7 @@ export const fromConfigDrive = (drive: string): Source => ({
   },
 })
 
-export const fromEc2 = (url: string): Source => ({
+export const fromEc2 = (url: string): DataSource => ({
   name: `EC2 metadata ${url}`,
   fetch: async (get) => {
     const base = `${slashed(url)}2009-04-04/`
@@ -99,7 +99,7 @@ export const fromEc2 = (url: string): Source => ({
   },
 })
 
-export const fromGce = (url: string): Source => ({
+export const fromGce = (url: string): DataSource => ({
   name: `GCE metadata ${url}`,
   fetch: async (get) => {
     const base = `${slashed(url)}computeMetadata/v1/instance/`
@@ -116,7 +116,7 @@ export const fromGce = (url: string): Source => ({
   },
 })
 
-export const fromDigitalOcean = (url: string): Source => ({
+export const fromDigitalOcean = (url: string): DataSource => ({
   name: `DigitalOcean metadata ${url}`,
   fetch: async (get) => {
     const known = parseMetadata(digitalOceanMetadata, await get(`${slashed(url)}metadata/v1.json`))
@@ -136,7 +136,7 @@ export const fromDigitalOcean = (url: string): Source => ({
   },
 })
 
-export const fromPacket = (url: string): Source => ({
+export const fromPacket = (url: string): DataSource => ({
   name: `Packet metadata ${url}`,
   fetch: async (get) => {
     const { hostname, ssh_keys: keys, network } = parseMetadata(packetMetadata, await get(`${slashed(url)}metadata`))
@@ -157,7 +157,7 @@ export const fromPacket = (url: string): Source => ({
 })
 
 /** The source at the URL in `cloud-config-url=` on the kernel command line. */
-export const fromKernel = (commandLine: string): Source => ({
+export const fromKernel = (commandLine: string): DataSource => ({
   name: 'kernel command line',
   isLocal: true,
   fetch: async (get) => {

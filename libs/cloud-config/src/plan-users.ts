@@ -55,7 +55,10 @@ function importSteps(user: User, name: string, label: string): readonly Step[] {
   const url = user.coreos_ssh_import_url
   const fromGitHub = [account ?? '', ...accounts]
     .filter((login) => login !== '')
-    .map((login) => ({ label: `github-${login}`, url: `https://api.github.com/users/${encodeURIComponent(login)}/keys` }))
+    .map((login) => ({
+      label: `github-${login}`,
+      url: `https://api.github.com/users/${encodeURIComponent(login)}/keys`,
+    }))
   const sources = url === undefined ? fromGitHub : [...fromGitHub, { label: `${label}-${name}`, url }]
   return sources.map((source) => ({ kind: 'import-keys', user: name, ...source }))
 }

@@ -126,7 +126,11 @@ function tooDeep(tokens: readonly CST.Token[]): number | undefined {
 }
 
 /** Makes one tree of a document. Aliases share the node that they name. */
-function buildTree(document: Document.Parsed, source: string, lines: LineCounter): Result<YamlNode | undefined, readonly YamlError[]> {
+function buildTree(
+  document: Document.Parsed,
+  source: string,
+  lines: LineCounter,
+): Result<YamlNode | undefined, readonly YamlError[]> {
   const anchors = new Map<string, unknown>()
   const cache = new Map<unknown, YamlNode>()
   /** Nodes whose content is being built. */

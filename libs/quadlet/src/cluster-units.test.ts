@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { draftQuadlet, finishQuadlet, type QuadletSet } from './cluster-units.ts'
+import { buildClusterUnits, type QuadletSet, translateQuadletSet } from './cluster-units.ts'
 import type { LocalFile } from './files-unit.ts'
 
 const shop = {
@@ -23,9 +23,9 @@ const beside = new Map<string, LocalFile>([
 ])
 
 it('containers: the units of a directory follow one leader, which has the requirements of all', () => {
-  const draft = draftQuadlet(setOf(shop))
+  const draft = translateQuadletSet(setOf(shop))
   expect(draft.beside).toEqual(['pages', 'web.env'])
-  const { units, problems } = finishQuadlet(draft, beside)
+  const { units, problems } = buildClusterUnits(draft, beside)
   expect(problems).toEqual([])
   expect(units.map(({ name, path }) => [name, path])).toEqual([
     ['shop-files.service', undefined],
@@ -44,8 +44,8 @@ it('containers: the units of a directory follow one leader, which has the requir
 })
 
 it('containers: a single file includes only its dependencies', () => {
-  const draft = draftQuadlet(setOf({ ...shop, 'other.container': '[Container]\nImag=x\n' }, 'db.container'))
-  const { units, problems } = finishQuadlet(draft, new Map())
+  const draft = translateQuadletSet(setOf({ ...shop, 'other.container': '[Container]\nImag=x\n' }, 'db.container'))
+  const { units, problems } = buildClusterUnits(draft, new Map())
   expect(problems).toEqual([])
   expect(units.map(({ name, text }) => [name, text.match(/^MachineOf=.*$/m)?.[0]])).toEqual([
     ['data-volume.service', undefined],
@@ -56,7 +56,7 @@ it('containers: a single file includes only its dependencies', () => {
 
 it('containers: one global unit makes the others global too', () => {
   const files = { ...shop, 'db.container': `${shop['db.container']}[X-Fleet]\nGlobal=true\n` }
-  const { units } = finishQuadlet(draftQuadlet(setOf(files, 'db.container')), new Map())
+  const { units } = buildClusterUnits(translateQuadletSet(setOf(files, 'db.container')), new Map())
   expect(units.map(({ text }) => text.match(/^(Global|MachineOf)=.*$/gm))).toEqual(units.map(() => ['Global=true']))
 })
 
@@ -65,26 +65,29 @@ it('containers: a Conflicts= glob does not make the units of a directory conflic
     ...shop,
     'db.container': `${shop['db.container']}[X-Fleet]\nConflicts=d*.service\nConflicts=x.service\n`,
   }
-  const { units } = finishQuadlet(draftQuadlet(setOf(files)), beside)
+  const { units } = buildClusterUnits(translateQuadletSet(setOf(files)), beside)
   expect(units[0]?.text.match(/^Conflicts=.*$/gm)).toEqual(['Conflicts=x.service'])
 })
 
 it('containers: a missing local file is reported with its line, and there are no units', () => {
-  const { units, problems } = finishQuadlet(draftQuadlet(setOf(shop)), new Map([['pages', { kind: 'folder' }]]))
+  const { units, problems } = buildClusterUnits(
+    translateQuadletSet(setOf(shop)),
+    new Map([['pages', { kind: 'folder' }]]),
+  )
   expect(units).toEqual([])
   expect(problems).toMatchObject([{ path: 'web.container', line: 5, message: 'web.env is not in the folder' }])
 })
 
 it('containers: a path with a space is shipped', () => {
   const files = { 'web.container': '[Container]\nImage=docker.io/library/nginx\nVolume=./my pages:/www\n' }
-  const draft = draftQuadlet(setOf(files))
+  const draft = translateQuadletSet(setOf(files))
   expect(draft.beside).toEqual(['my pages'])
 })
 
 it.each(['EnvironmentFile=../common.env', 'Volume=../data:/data', 'Volume=..:/data'])(
   'containers: %s leads out of the folder, and is refused',
   (line) => {
-    const { problems } = draftQuadlet(
+    const { problems } = translateQuadletSet(
       setOf({ 'web.container': `[Container]\nImage=docker.io/library/nginx\n${line}\n` }),
     )
     expect(problems).toMatchObject([{ severity: 'error', path: 'web.container', line: 3 }])
@@ -104,7 +107,7 @@ it.each([
     'member.container': `${image}Pod=app.pod\n`,
   }
   expect(
-    draftQuadlet(setOf(files, only))
+    translateQuadletSet(setOf(files, only))
       .services.map(({ name }) => name)
       .sort(),
   ).toEqual(names)
@@ -112,5 +115,5 @@ it.each([
 
 it('containers: a build context ships the whole directory', () => {
   const files = { 'own.build': '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit\n' }
-  expect(draftQuadlet(setOf(files)).beside).toEqual(['.'])
+  expect(translateQuadletSet(setOf(files)).beside).toEqual(['.'])
 })

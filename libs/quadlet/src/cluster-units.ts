@@ -3,8 +3,8 @@
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
 import { hasFleetUnitType, hashOptions, matchGlob, optionsOfText, type UnitOption } from '@cluster/unit-file'
+import { type ClusterUnits, folderKey, problemsInCluster, settingOf } from './existing-units.ts'
 import { filesService, type LocalFile } from './files-unit.ts'
-import { type ClusterUnits, folderKey, problemsInCluster, settingOf } from './in-cluster.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
@@ -20,7 +20,7 @@ export type QuadletSet = {
 /** A generated unit and its source file. The unit that writes the local files has no `path`. */
 export type QuadletUnit = { readonly name: string; readonly text: string; readonly path?: string | undefined }
 
-export type QuadletDraft = {
+export type TranslatedSet = {
   readonly set: QuadletSet
   /** The services in dependency order. */
   readonly services: readonly QuadletService[]
@@ -34,7 +34,7 @@ const placeOf = ({ name }: QuadletSet): string => `/var/lib/fleet/files/${name}`
 /**
  * Translates a set and lists the local files that the caller must read. The services work with podman 4.3 (Debian 12).
  */
-export function draftQuadlet(set: QuadletSet): QuadletDraft {
+export function translateQuadletSet(set: QuadletSet): TranslatedSet {
   const place = placeOf(set)
   const fromFolder = (path: string): string => path.slice(place.length + 1)
   const files = set.files.map(({ path, text }) => ({ path: `${place}/${path}`, text }))
@@ -108,8 +108,8 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
  * @param found the local files that the draft listed, by relative path
  * @param cluster the existing units; a single file is placed with the existing volumes and networks that it uses
  */
-export function finishQuadlet(
-  { set, services, problems, beside }: QuadletDraft,
+export function buildClusterUnits(
+  { set, services, problems, beside }: TranslatedSet,
   found: ReadonlyMap<string, LocalFile>,
   cluster: ClusterUnits = new Map(),
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {

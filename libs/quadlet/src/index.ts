@@ -1,20 +1,21 @@
 /**
  * Podman's Quadlet files (`.container`, `.pod`, `.volume` …) as systemd services, without podman.
  *
- * `translateQuadlet(files)` gives the services of a folder, and what is wrong with its files. `draftQuadlet` and
- * `finishQuadlet` make units of a cluster of them, which stay on one machine.
+ * `translateQuadlet(files)` returns the services of a directory and the problems of its files.
+ * `translateQuadletSet` and `buildClusterUnits` turn them into cluster units that stay on one machine.
  * @packageDocumentation
  */
 export {
-  draftQuadlet,
-  finishQuadlet,
-  type QuadletDraft,
+  buildClusterUnits,
   type QuadletSet,
   type QuadletUnit,
+  type TranslatedSet,
+  translateQuadletSet,
 } from './cluster-units.ts'
+export { type ClusterUnits, folderOfUnit, unitsOfFolder } from './existing-units.ts'
 export type { LocalFile } from './files-unit.ts'
-export { type ClusterUnits, folderOfUnit, unitsOfFolder } from './in-cluster.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
+export type { TranslateOptions } from './quadlet.ts'
 export {
   isQuadletFile,
   type QuadletFile,
@@ -22,4 +23,3 @@ export {
   type Translation,
   translateQuadlet,
 } from './translate.ts'
-export type { TranslateOptions } from './unit.ts'

@@ -1,5 +1,5 @@
 /** The names of services and of podman's resources. Rules: docs/rules/quadlet.md §1. */
-import { lastValue, type Unit } from './unit.ts'
+import { lastValue, type Quadlet } from './quadlet.ts'
 
 /** The file name without its extension: `web` for `web.container`. */
 const baseName = (name: string): string => {
@@ -8,7 +8,7 @@ const baseName = (name: string): string => {
 }
 
 /** The name of a file's service. For a template, the type's suffix goes before the `@`. */
-export function serviceName(unit: Unit): string {
+export function serviceName(unit: Quadlet): string {
   const own = lastValue(unit, 'ServiceName')
   if (own !== '') return `${own}.service`
   const base = baseName(unit.name)
@@ -19,13 +19,13 @@ export function serviceName(unit: Unit): string {
 }
 
 /** The value of `key`, or a default such as `systemd-data`, which differs for each instance of a template. */
-export function resourceName(unit: Unit, key: string): string {
+export function resourceName(unit: Quadlet, key: string): string {
   const base = baseName(unit.name)
   return lastValue(unit, key) || `systemd-${base.endsWith('@') ? `${base.slice(0, -1)}-%i` : base.replace('@', '-')}`
 }
 
 /** All instances of a pod template share one name, as in podman. */
-export const podName = (unit: Unit): string => lastValue(unit, 'PodName') || `systemd-${baseName(unit.name)}`
+export const podName = (unit: Quadlet): string => lastValue(unit, 'PodName') || `systemd-${baseName(unit.name)}`
 
-export const containerName = (unit: Unit): string =>
+export const containerName = (unit: Quadlet): string =>
   lastValue(unit, 'ContainerName') || (unit.name.includes('@') ? 'systemd-%p_%i' : 'systemd-%N')

@@ -1,24 +1,30 @@
 /** Values that name other files of the set, or paths of the machine. Rules: docs/rules/quadlet.md §6. */
+
+import type { FlagMapping } from './flag-mappings.ts'
 import { serviceName } from './names.ts'
-import type { Row } from './rows.ts'
+import { addError, addSetting, addWarning, lastValue, lines, type Quadlet, quoteWord } from './quadlet.ts'
 import type { Line } from './sections.ts'
-import { add, lastValue, lines, quoteWord, refuse, type Unit, warn } from './unit.ts'
 
 /** Resolves a reference to another Quadlet file and adds a dependency on its service. */
-export function reference(unit: Unit, at: string | Line, name: string, dependency = 'Requires'): Unit | undefined {
+export function resolveReference(
+  unit: Quadlet,
+  at: string | Line,
+  name: string,
+  dependency = 'Requires',
+): Quadlet | undefined {
   const found = unit.all.get(name)
   if (found === undefined) {
-    refuse(unit, 'missing-file', at, `${name} is not among the files`, 'add that file, or correct its name')
+    addError(unit, 'missing-file', at, `${name} is not among the files`, 'add that file, or correct its name')
     return undefined
   }
   unit.needs.set(found, at)
-  add(unit, 'Unit', dependency, serviceName(found))
-  add(unit, 'Unit', 'After', serviceName(found))
+  addSetting(unit, 'Unit', dependency, serviceName(found))
+  addSetting(unit, 'Unit', 'After', serviceName(found))
   return found
 }
 
 /** Resolves a relative path against the file's directory. A path that starts with a specifier is unchanged. */
-export function absolutePath(unit: Unit, path: string): string {
+export function absolutePath(unit: Quadlet, path: string): string {
   if (/^[/%]/.test(path)) return path
   const parts: string[] = []
   for (const part of `${folderOf(unit.path)}/${path}`.split('/')) {
@@ -33,15 +39,15 @@ export const folderOf = (path: string): string =>
   (path.startsWith('/') ? path : `/etc/containers/systemd/${path}`).replace(/\/[^/]*$/, '') || '/'
 
 /** The source of a volume or mount. */
-function storageSource(unit: Unit, at: string | Line, written: string, types: RegExp): string {
+function storageSource(unit: Quadlet, at: string | Line, written: string, types: RegExp): string {
   const source = written.startsWith('.') ? absolutePath(unit, written) : written
-  if (source.startsWith('/')) add(unit, 'Unit', 'RequiresMountsFor', quoteWord(source))
+  if (source.startsWith('/')) addSetting(unit, 'Unit', 'RequiresMountsFor', quoteWord(source))
   if (source.startsWith('/') || !types.test(source)) return source
-  const found = reference(unit, at, source)
+  const found = resolveReference(unit, at, source)
   return found?.type.resource(found) ?? ''
 }
 
-export const volumes: Row = {
+export const volumeMapping: FlagMapping = {
   keys: ['Volume'],
   words: (unit) =>
     lines(unit.own, 'Volume').flatMap((line) => {
@@ -52,7 +58,7 @@ export const volumes: Row = {
 }
 
 /** Resolves the source of one `Mount=` value, and moves its `type=` to the front. */
-export function mount(unit: Unit, value: string): string {
+export function resolveMount(unit: Quadlet, value: string): string {
   const parts = [...`${value},`.matchAll(/(?:"((?:[^"]|"")*)"|([^,]*)),/g)].map(
     ([, quoted, bare = '']) => quoted?.replaceAll('""', '"') ?? bare,
   )
@@ -63,7 +69,7 @@ export function mount(unit: Unit, value: string): string {
     const [name = '', source] = part.split(/=(.*)/s, 2)
     if (name !== 'source' && name !== 'src') return [part]
     if (source === undefined)
-      refuse(unit, 'bad-value', 'Mount', `${name} in Mount= has no value`, 'write source=PATH, or source=NAME.volume')
+      addError(unit, 'bad-value', 'Mount', `${name} in Mount= has no value`, 'write source=PATH, or source=NAME.volume')
     return [`source=${storageSource(unit, 'Mount', source ?? '', /\.(?:volume|image|build|artifact)$/)}`]
   })
   return [`type=${type}`, ...resolved]
@@ -71,39 +77,39 @@ export function mount(unit: Unit, value: string): string {
     .join(',')
 }
 
-export const networks: Row = {
+export const networkMapping: FlagMapping = {
   keys: ['Network'],
   words: (unit) => lines(unit.own, 'Network').flatMap((line) => network(unit, line)),
 }
 
-function network(unit: Unit, line: Line): readonly string[] {
+function network(unit: Quadlet, line: Line): readonly string[] {
   const [name = ''] = line.value.split(':', 1)
-  const found = /\.(?:network|container)$/.test(name) ? reference(unit, line, name) : undefined
+  const found = /\.(?:network|container)$/.test(name) ? resolveReference(unit, line, name) : undefined
   if (found === undefined) return ['--network', line.value]
   const options = line.value.slice(name.length)
   if (name.endsWith('.network')) return ['--network', `${found.type.resource(found)}${options}`]
   if (options !== '')
-    refuse(unit, 'bad-value', line, `the network of ${name} takes no options`, `write Network=${name}`)
+    addError(unit, 'bad-value', line, `the network of ${name} takes no options`, `write Network=${name}`)
   // In another service `%N` would expand to that service's name, so expand it here.
   const container = found.type.resource(found).replaceAll('%N', serviceName(found).slice(0, -'.service'.length))
   if (container.includes('%')) {
     const message = `the container of ${name} has a name with specifiers, which mean something else here`
-    refuse(unit, 'bad-value', line, message, `give ${name} a ContainerName= without %`)
+    addError(unit, 'bad-value', line, message, `give ${name} a ContainerName= without %`)
   }
   return ['--network', `container:${container}`]
 }
 
 /** The image name of a key. A reference to an `.image` or `.build` file is resolved. */
-export function image(unit: Unit, key = 'Image'): string {
+export function resolveImage(unit: Quadlet, key = 'Image'): string {
   const name = lastValue(unit, key)
   if (/\.(?:image|build)$/.test(name)) {
-    const found = reference(unit, key, name)
+    const found = resolveReference(unit, key, name)
     return found?.type.resource(found) ?? ''
   }
   const [registry = '', ...path] = name.split('/', 2)
   const isWhole = path.length > 0 ? /[.:]|^localhost$/.test(registry) : /^sha256:|^[\da-f]{64}$/.test(name)
   if (name === '' || isWhole) return name
   const remedy = `write the whole name, such as docker.io/${name.includes('/') ? '' : 'library/'}${name}`
-  warn(unit, 'short-image-name', key, `${name} names no registry, so machines may pull different images`, remedy)
+  addWarning(unit, 'short-image-name', key, `${name} names no registry, so machines may pull different images`, remedy)
   return name
 }

@@ -84,7 +84,7 @@ export function renameSection(sections: Section[], name: string, newName: string
   const section = sections[index]
   if (section === undefined) return
   const other = findSection(sections, newName)
-  // Copy the section, because its original lines are still read through `Unit.own`.
+  // Copy the section, because its original lines are still read through `Quadlet.own`.
   const renamed = { ...section, name: newName, lines: [...section.lines] }
   if (other === undefined) sections[index] = renamed
   else {

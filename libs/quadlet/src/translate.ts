@@ -3,20 +3,20 @@ import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
 import { parseUnitName } from '@cluster/unit-file'
 import { serviceName } from './names.ts'
 import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
-import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
-import { unitTypes } from './types.ts'
 import {
-  add,
+  addError,
+  addProblem,
+  addSetting,
+  addWarning,
   lines,
-  refuse,
-  report,
+  type Quadlet,
+  type QuadletType,
   serviceValue,
   type TranslateOptions,
-  type Unit,
-  type UnitType,
-  warn,
   wordsIn,
-} from './unit.ts'
+} from './quadlet.ts'
+import { unitTypes } from './quadlet-types.ts'
+import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
 
 /** A Quadlet file or drop-in. */
 export type QuadletFile = {
@@ -49,7 +49,7 @@ export type Translation = {
 export const isQuadletFile = (path: string): boolean => unitTypeOf(path) !== undefined
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
-const unitTypeOf = (path: string): UnitType | undefined => {
+const unitTypeOf = (path: string): QuadletType | undefined => {
   const name = nameOf(path)
   return name.includes('.') ? unitTypes.get(name.slice(name.lastIndexOf('.') + 1)) : undefined
 }
@@ -61,7 +61,7 @@ const unitTypeOf = (path: string): UnitType | undefined => {
  * podman's host-specific additions are left out: `SourcePath=` and the dependency on `network-online.target`.
  */
 export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): Translation {
-  const units = new Map<string, Unit>()
+  const units = new Map<string, Quadlet>()
   const problems: QuadletProblem[] = []
   const confs = files.filter(({ path }) => path.endsWith('.conf'))
   const dropIns = groupBy(confs, ({ path }) => path.split('/').at(-2))
@@ -93,14 +93,15 @@ export function translateQuadlet(files: readonly QuadletFile[], options: Transla
   }
 }
 
-const isRefused = ({ problems }: Unit): boolean => [...problems.values()].some(({ severity }) => severity === 'error')
+const isRefused = ({ problems }: Quadlet): boolean =>
+  [...problems.values()].some(({ severity }) => severity === 'error')
 
 function readUnit(
   { path, text }: QuadletFile,
   dropIns: DropIns,
-  all: ReadonlyMap<string, Unit>,
+  all: ReadonlyMap<string, Quadlet>,
   options: TranslateOptions,
-): Unit {
+): Quadlet {
   const type = unitTypeOf(path)
   assert(type !== undefined, 'only files with a known extension are read')
   const name = nameOf(path)
@@ -109,8 +110,8 @@ function readUnit(
     readSections(file.path, file.text, sections),
   )
   const own = findSection(sections, type.section) ?? { name: type.section, above: [], lines: [] }
-  const unit: Unit = { path, name, type, sections, own, problems: new Map(), needs: new Map(), all, options }
-  for (const problem of problems) report(unit, problem)
+  const unit: Quadlet = { path, name, type, sections, own, problems: new Map(), needs: new Map(), all, options }
+  for (const problem of problems) addProblem(unit, problem)
   return unit
 }
 
@@ -134,7 +135,7 @@ function dropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
   return [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, file]) => file)
 }
 
-function writeService(unit: Unit): void {
+function writeService(unit: Quadlet): void {
   translateDependencies(unit)
   refuseUnknownKeys(unit, unit.own, [...unit.type.keys, 'ContainersConfModule', 'GlobalArgs', 'ServiceName'])
   refuseUnknownKeys(unit, findSection(unit.sections, 'Quadlet'), ['DefaultDependencies'])
@@ -142,20 +143,20 @@ function writeService(unit: Unit): void {
   for (const key of ['User', 'Group', 'DynamicUser']) {
     if (serviceValue(unit, key) === '') continue
     const message = `podman does not support ${key}= in [Service]`
-    warn(unit, 'unsupported-key', key, message, `use User= of [${unit.type.section}]`)
+    addWarning(unit, 'unsupported-key', key, message, `use User= of [${unit.type.section}]`)
   }
-  add(unit, 'Unit', 'RequiresMountsFor', '%t/containers')
+  addSetting(unit, 'Unit', 'RequiresMountsFor', '%t/containers')
   ensureSection(unit.sections, 'Service')
   unit.type.write(unit)
 }
 
-function refuseUnknownKeys(unit: Unit, section: Section | undefined, known: readonly string[]): void {
+function refuseUnknownKeys(unit: Quadlet, section: Section | undefined, known: readonly string[]): void {
   for (const line of section?.lines ?? []) {
     if (line.key === undefined || known.includes(line.key)) continue
     // Suggestions are slow, and a file with this many errors is probably not a Quadlet file.
     const near = unit.problems.size < 50 ? nearestWord(line.key, known) : undefined
     const remedy = near === undefined ? 'remove the line, or give the option as PodmanArgs=' : `write ${near}=`
-    refuse(unit, 'unknown-key', line, `[${section?.name}] has no key ${line.key}=`, remedy)
+    addError(unit, 'unknown-key', line, `[${section?.name}] has no key ${line.key}=`, remedy)
   }
 }
 
@@ -163,7 +164,7 @@ const dependencyKeys =
   'After Before BindsTo Conflicts OnFailure OnSuccess PartOf PropagatesReloadTo PropagatesStopTo ReloadPropagatedFrom Requires Requisite StopPropagatedFrom Upholds Wants'
 
 /** Replaces Quadlet file names in [Unit] dependencies by the names of their services. */
-function translateDependencies(unit: Unit): void {
+function translateDependencies(unit: Quadlet): void {
   const section = findSection(unit.sections, 'Unit')
   if (section === undefined) return
   for (const key of dependencyKeys.split(' ')) {
@@ -173,19 +174,19 @@ function translateDependencies(unit: Unit): void {
       const found = unit.all.get(name)
       if (found !== undefined) return serviceName(found)
       if (isQuadletFile(name))
-        refuse(unit, 'missing-file', line, `${name} is not among the files`, 'add that file, or name its service')
+        addError(unit, 'missing-file', line, `${name} is not among the files`, 'add that file, or name its service')
       return name
     })
     section.lines = section.lines.filter((line) => line.key !== key)
-    add(unit, 'Unit', key, translated.join(' '))
+    addSetting(unit, 'Unit', key, translated.join(' '))
   }
 }
 
 /** Refuses duplicate and invalid service names. podman would silently let one file win, or write an unloadable unit. */
-function refuseNames(units: readonly Unit[]): void {
-  const refuseName = (unit: Unit, kind: QuadletErrorKind, message: string, remedy: string): void =>
-    refuse(unit, kind, 'ServiceName', message, remedy)
-  const byService = new Map<string, Unit>()
+function refuseNames(units: readonly Quadlet[]): void {
+  const refuseName = (unit: Quadlet, kind: QuadletErrorKind, message: string, remedy: string): void =>
+    addError(unit, kind, 'ServiceName', message, remedy)
+  const byService = new Map<string, Quadlet>()
   for (const unit of units) {
     const name = serviceName(unit)
     if (!parseUnitName(name).ok)
@@ -202,15 +203,15 @@ function refuseNames(units: readonly Unit[]): void {
 /**
  * Refuses the files that depend on a refused file. A container without its volume would lose its data when it stops.
  */
-function refuseDependents(units: readonly Unit[]): void {
-  const users = new Map<Unit, Unit[]>()
+function refuseDependents(units: readonly Quadlet[]): void {
+  const users = new Map<Quadlet, Quadlet[]>()
   for (const unit of units) for (const needed of unit.needs.keys()) getOrCreate(users, needed, () => []).push(unit)
   const refused = units.filter(isRefused)
   for (const needed of refused)
     for (const user of users.get(needed) ?? []) {
       if (isRefused(user)) continue
       const at = user.needs.get(needed) ?? ''
-      refuse(user, 'refused-file', at, `${needed.name}, which this file needs, has errors`, `correct ${needed.path}`)
+      addError(user, 'refused-file', at, `${needed.name}, which this file needs, has errors`, `correct ${needed.path}`)
       refused.push(user)
     }
 }

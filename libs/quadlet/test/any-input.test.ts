@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { translateQuadlet } from '../src/index.ts'
+import { unitTypes } from '../src/quadlet-types.ts'
 import { readSections, renderSections, type Section } from '../src/sections.ts'
-import { unitTypes } from '../src/types.ts'
 
 const extensions = [...unitTypes.keys()]
 const keys = [...unitTypes.values()].flatMap((type) => [...type.keys])

@@ -23,7 +23,7 @@ export async function findHostUnitFile(
   for (const candidate of new Set([name, templateOf(name) ?? name])) {
     for (const folder of folders) {
       const path = join(folder, candidate)
-      const target = await targetOf(path)
+      const target = await resolveSymlinks(path)
       if (target !== undefined && target !== ownPath) return { path, isMask: await isMask(target) }
     }
   }
@@ -38,7 +38,7 @@ export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
 
 /** Resolves symlinks. Returns undefined for a missing file or a dangling link. */
-export const targetOf = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined)
+export const resolveSymlinks = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined)
 
 async function isMask(path: string): Promise<boolean> {
   if (path === '/dev/null') return true

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { JournalEntry } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { readEntry, readJournal } from './journal.ts'
+import { parseJournalLine, readJournal } from './journal.ts'
 
 let folder = ''
 let journalctl = ''
@@ -30,7 +30,7 @@ const line = (fields: object): string => JSON.stringify({ __REALTIME_TIMESTAMP: 
 
 describe('readEntry', () => {
   it('reads what a program printed', () => {
-    const entry = readEntry(
+    const entry = parseJournalLine(
       line({ MESSAGE: 'hi', _PID: '42', PRIORITY: '6', SYSLOG_IDENTIFIER: 'echo', _SYSTEMD_UNIT: 'a.service' }),
       'asked.service',
     )
@@ -45,9 +45,9 @@ describe('readEntry', () => {
   })
 
   it("attributes systemd's own messages to the unit that they are about", () => {
-    expect(readEntry(line({ MESSAGE: 'Started', UNIT: 'a.service', _SYSTEMD_UNIT: 'init.scope' }), 'x')?.unit).toBe(
-      'a.service',
-    )
+    expect(
+      parseJournalLine(line({ MESSAGE: 'Started', UNIT: 'a.service', _SYSTEMD_UNIT: 'init.scope' }), 'x')?.unit,
+    ).toBe('a.service')
   })
 
   it.each([
@@ -57,14 +57,14 @@ describe('readEntry', () => {
     ['a field that was left out', null, ''],
     ['no message', undefined, ''],
   ])('decodes %s', (_, message, expected) => {
-    expect(readEntry(line({ MESSAGE: message }), 'a.service')?.message).toBe(expected)
+    expect(parseJournalLine(line({ MESSAGE: message }), 'a.service')?.message).toBe(expected)
   })
 
   it.each(['', '{', '[]', 'null', '{"MESSAGE":"no time"}', '-- Logs begin --'])('%j is no entry', (text) =>
-    expect(readEntry(text, 'a.service')).toBeUndefined(),
+    expect(parseJournalLine(text, 'a.service')).toBeUndefined(),
   )
 
-  it('never throws', () => fc.assert(fc.property(fc.json(), (text) => void readEntry(text, 'a.service'))))
+  it('never throws', () => fc.assert(fc.property(fc.json(), (text) => void parseJournalLine(text, 'a.service'))))
 })
 
 describe('readJournal', () => {

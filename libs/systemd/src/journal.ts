@@ -60,7 +60,7 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
   })
   try {
     for await (const line of createInterface({ input: child.stdout, crlfDelay: Number.POSITIVE_INFINITY })) {
-      const entry = readEntry(line, unit)
+      const entry = parseJournalLine(line, unit)
       if (entry !== undefined) yield entry
       if (stopped()) return
     }
@@ -86,7 +86,7 @@ export async function* readJournal(query: JournalQuery): AsyncGenerator<JournalE
  *
  * @param unit the queried unit, used for entries without a unit field
  */
-export function readEntry(line: string, unit: string): JournalEntry | undefined {
+export function parseJournalLine(line: string, unit: string): JournalEntry | undefined {
   // The last line may be truncated when we kill journalctl.
   const { success, output: fields } = v.safeParse(journalLine, line)
   const microseconds = Number(success ? fields['__REALTIME_TIMESTAMP'] : undefined)

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { nameTaken } from '@cluster/unit-manager'
 import { maskedError } from './bus-errors.ts'
-import { findHostUnitFile, isImplicitSlice, targetOf } from './host-unit-files.ts'
+import { findHostUnitFile, isImplicitSlice, resolveSymlinks } from './host-unit-files.ts'
 import { isUpWithoutFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
@@ -14,7 +14,7 @@ export function createNameConflicts(directory: string, { folders, connection }: 
 
   /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
   async function ownerOf(name: string, fragmentPath: string): Promise<string | undefined> {
-    const target = fragmentPath === '' ? undefined : await targetOf(fragmentPath)
+    const target = fragmentPath === '' ? undefined : await resolveSymlinks(fragmentPath)
     return target === undefined || target === realPathOf(name) ? undefined : fragmentPath
   }
 

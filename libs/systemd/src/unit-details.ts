@@ -13,7 +13,7 @@ import type { BusConnection } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
 import { itemsOf, listUnits, readProperty, unitInterface } from './systemd-bus.ts'
 import {
-  commandKeys,
+  controlCommandKeys,
   failedCommandOf,
   hasMainProcessFailed,
   interfaceOfType,
@@ -76,7 +76,7 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
       const exit = failedCommandOf('ExecStart', await ofType(unit, 'ExecStart'))
       return exit?.command?.index === 0 ? undefined : exit
     }
-    for (const key of commandKeys) {
+    for (const key of controlCommandKeys) {
       const exit = failedCommandOf(key, await ofType(unit, key))
       if (exit !== undefined) return exit
     }

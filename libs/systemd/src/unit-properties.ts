@@ -116,7 +116,13 @@ function wasStopped(name: string, properties: Properties, exit: UnitExit | undef
 }
 
 /** The control commands whose failure can become the result of a service, in execution order. */
-export const commandKeys = ['ExecCondition', 'ExecStartPre', 'ExecStartPost', 'ExecStop', 'ExecStopPost'] as const
+export const controlCommandKeys = [
+  'ExecCondition',
+  'ExecStartPre',
+  'ExecStartPost',
+  'ExecStop',
+  'ExecStopPost',
+] as const
 
 /** Whether the process exited with status 0, or was terminated by SIGHUP, SIGINT or SIGTERM. */
 const isClean = (exit: UnitExit): boolean =>

@@ -15,7 +15,6 @@ import {
 } from './unit-properties.ts'
 import { applyProperties, createWatchedUnit, inactiveRuntime, type WatchedUnit } from './watched-unit.ts'
 
-
 export type UnitReaderOptions = {
   readonly units: Map<string, WatchedUnit>
   readonly connection: () => BusConnection

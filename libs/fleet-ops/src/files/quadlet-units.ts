@@ -1,16 +1,16 @@
 /** Translates the Quadlet files among a command's arguments, and presents the results as ordinary unit files. */
 
 import {
+  buildClusterUnits,
   type ClusterUnits,
-  draftQuadlet,
-  finishQuadlet,
   folderOfUnit,
   type LocalFile,
-  type QuadletDraft,
   type QuadletFile,
   type QuadletProblem,
   type QuadletSet,
   type QuadletUnit,
+  type TranslatedSet,
+  translateQuadletSet,
   unitsOfFolder,
 } from '@cluster/quadlet'
 import { hasFleetUnitType } from '@cluster/unit-file'
@@ -64,7 +64,7 @@ export async function unitsForQuadlet(
     // `act` needs only unit names, so the accompanying files are not read.
     const beside =
       use === 'act' ? new Map(draft.beside.map((path) => [path, isFolder])) : await readBeside(files, folder, draft)
-    const { units, problems: own } = finishQuadlet(draft, beside, cluster)
+    const { units, problems: own } = buildClusterUnits(draft, beside, cluster)
     problems.push(...own.map((problem) => ({ ...problem, path: `${folder}${problem.path}` })))
     for (const { name, text } of units) texts.set(`${folder}${name}`, text)
     const isAsked = (path: string | undefined): boolean => {
@@ -97,20 +97,20 @@ export async function unitsForQuadlet(
  * If a file's folder is in the cluster already, translates the whole folder, so that the units are identical and none
  * is rescheduled.
  */
-function asPartOfFolder(draft: QuadletDraft, named: string | undefined, cluster: ClusterUnits): QuadletDraft {
+function asPartOfFolder(draft: TranslatedSet, named: string | undefined, cluster: ClusterUnits): TranslatedSet {
   const { only, files } = draft.set
   // The current folder has no name in the argument, so look up which stored folder these units belong to.
   const name = named ?? draft.services.flatMap((service) => folderOfUnit(cluster, service.name) ?? [])[0]
   const units = name === undefined ? [] : unitsOfFolder(cluster, name)
   if (only === undefined || name === undefined || units.length === 0 || draft.services.length === 0) return draft
-  const whole = draftQuadlet({ name, files })
+  const whole = translateQuadletSet({ name, files })
   const isHere = (unit: string): boolean =>
     unit === `${name}-files.service` || unit.includes('@') || whole.services.some((service) => service.name === unit)
   return named !== undefined || units.every(isHere) ? whole : draft
 }
 
 /** Whether a container belongs to the pod that the argument names. */
-function isInPod({ set, services }: QuadletDraft, container: string): boolean {
+function isInPod({ set, services }: TranslatedSet, container: string): boolean {
   const pod = services.find(({ path }) => path === set.only)?.name ?? ''
   return services.some(({ path, needs }) => path === container && needs.includes(pod))
 }
@@ -130,14 +130,14 @@ const nameOf = (unit: string, instance: string | undefined): string =>
 async function readQuadlet(
   arg: string,
   files: UnitFileReader,
-): Promise<{ readonly folder: string; readonly draft: QuadletDraft; readonly instance?: string } | undefined> {
+): Promise<{ readonly folder: string; readonly draft: TranslatedSet; readonly instance?: string } | undefined> {
   const folder = arg.slice(0, arg.lastIndexOf('/') + 1)
   const name = arg.slice(folder.length)
   const found = await quadletFilesIn(files, folder)
   if (name === '') {
     if (!found.some(({ path }) => quadletSuffix.test(path))) return undefined
     const own = folderName(folder)
-    if (own !== undefined) return { folder, draft: draftQuadlet({ name: own, files: found }) }
+    if (own !== undefined) return { folder, draft: translateQuadletSet({ name: own, files: found }) }
     // A default name would make different folders collide in the cluster.
     return refused(folder, '', 'the folder has no name here', 'name it from outside, such as ../shop/')
   }
@@ -148,7 +148,7 @@ async function readQuadlet(
   if (!found.some(({ path }) => path === only)) {
     return refused(folder, only, 'there is no such file', 'check the name, or the folder you are in')
   }
-  const draft = draftQuadlet({ name: nameOnMachines(only.replace(/@?\.[a-z]+$/, '')), files: found, only })
+  const draft = translateQuadletSet({ name: nameOnMachines(only.replace(/@?\.[a-z]+$/, '')), files: found, only })
   return hasOwn ? { folder, draft } : { folder, draft, instance }
 }
 
@@ -157,7 +157,7 @@ function refused(
   path: string,
   message: string,
   remedy: string,
-): { readonly folder: string; readonly draft: QuadletDraft } {
+): { readonly folder: string; readonly draft: TranslatedSet } {
   const problem = { severity: 'error', kind: 'missing-file', path, line: 1, message, remedy } as const
   const set: QuadletSet = { name: '', files: [] }
   return { folder, draft: { set, services: [], problems: [problem], beside: [] } }
@@ -188,7 +188,7 @@ export async function quadletFilesIn(files: UnitFileReader, folder: string): Pro
 async function readBeside(
   files: UnitFileReader,
   folder: string,
-  { beside }: QuadletDraft,
+  { beside }: TranslatedSet,
 ): Promise<ReadonlyMap<string, LocalFile>> {
   const found = new Map<string, LocalFile>()
   let bytes = 0

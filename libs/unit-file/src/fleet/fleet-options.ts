@@ -58,7 +58,7 @@ const goSpaces = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f
  */
 export function readFleetRequirements(unitName: string, options: readonly UnitOption[]): FleetRequirements {
   const itemsOf = itemsIn(options)
-  return requirementsOf((keys) => itemsOf(keys).map((item) => expandFleetSpecifiers(unitName, item)), goSpaces)
+  return buildRequirements((keys) => itemsOf(keys).map((item) => expandFleetSpecifiers(unitName, item)), goSpaces)
 }
 
 /** Returns a lookup that concatenates the items of the given keys. */
@@ -92,7 +92,7 @@ export function fleetItems(options: readonly UnitOption[]): ReadonlyMap<string, 
 export function checkFleetOptions(options: readonly UnitOption[]): Result<void, FleetOptionsError> {
   const parsedBack = readAsFleet(renderOptions(options))
   if (!parsedBack.ok) return err({ message: parsedBack.error.message })
-  const clash = findRequirementConflict(requirementsOf(itemsIn(options), goSpaces))
+  const clash = findRequirementConflict(buildRequirements(itemsIn(options), goSpaces))
   return clash === undefined ? ok(undefined) : err({ message: clash.message })
 }
 
@@ -156,7 +156,7 @@ const keyWords = {
  *
  * @param spaces the separator between the globs of Conflicts=
  */
-export function requirementsOf(
+export function buildRequirements(
   textsOf: (keys: readonly string[]) => readonly string[],
   spaces: RegExp,
 ): FleetRequirements {
@@ -178,14 +178,14 @@ export const isFleetTrue = (value: string): boolean => ['true', 'yes', '1', 'on'
 function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly string[]> {
   const values = new Map<string, Set<string>>()
   for (const item of items) {
-    const pair = metadataPair(item)
+    const pair = parseMetadataPair(item)
     if (pair !== undefined) values.set(pair.key, (values.get(pair.key) ?? new Set()).add(pair.value))
   }
   return new Map([...values].map(([key, set]) => [key, [...set].sort(compareBytes)]))
 }
 
 /** `k=v` with exactly one `=` and text on both sides. */
-export function metadataPair(item: string): { readonly key: string; readonly value: string } | undefined {
+export function parseMetadataPair(item: string): { readonly key: string; readonly value: string } | undefined {
   const [key, value, ...more] = item.split('=')
   return key && value && more.length === 0 ? { key, value } : undefined
 }

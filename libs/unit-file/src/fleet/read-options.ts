@@ -36,7 +36,7 @@ export function readOptions(
   if (rules === 'fleet') return readAsFleet(text)
   const options: UnitOption[] = []
   for (const block of parseUnitFile(text).blocks) {
-    if (isRefused(block)) return err(parseErrorOf(block))
+    if (isRefusedBlock(block)) return err(parseErrorOf(block))
     const option = optionOf(block)
     if (option !== undefined) options.push(option)
   }
@@ -50,7 +50,7 @@ export const optionsOfText = (text: string): readonly UnitOption[] => valueOr(re
 export type RefusedBlock = OverlongBlock | JunkBlock
 
 /** Whether this block makes the cluster reject the unit. Text before the first section is not part of the unit. */
-export const isRefused = (block: UnitFileBlock): block is RefusedBlock =>
+export const isRefusedBlock = (block: UnitFileBlock): block is RefusedBlock =>
   block.kind === 'overlong' ||
   (block.kind === 'junk' &&
     (block.reason === 'broken-header' || (block.reason === 'no-equals-sign' && block.section !== undefined)))

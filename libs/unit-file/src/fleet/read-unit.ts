@@ -7,7 +7,7 @@ import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import type { FleetRequirements } from './fleet-options.ts'
 import type { FleetParseError } from './read-fleet.ts'
-import { isRefused, optionOf, parseErrorOf, readOptions, type UnitRules } from './read-options.ts'
+import { isRefusedBlock, optionOf, parseErrorOf, readOptions, type UnitRules } from './read-options.ts'
 import { checkRequirements, type RequirementsFinding, readRequirements } from './requirements.ts'
 import { type TextProblem, textProblems } from './text-problems.ts'
 import { hashOptions } from './unit-hash.ts'
@@ -80,7 +80,7 @@ export function checkUnit(name: string, files: readonly UnitFileText[]): Result<
     for (const { block, line, ...problem } of textProblems(file)) {
       // A drop-in without settings is harmless.
       if (problem.kind === 'no-unit' && index > 0) continue
-      const fleetMessage = block !== undefined && isRefused(block) ? parseErrorOf(block).message : undefined
+      const fleetMessage = block !== undefined && isRefusedBlock(block) ? parseErrorOf(block).message : undefined
       problems.push({ ...problem, place: { path, line }, fleetMessage })
     }
     for (const block of file.blocks) {

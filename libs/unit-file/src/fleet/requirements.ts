@@ -9,13 +9,13 @@ import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedRawWords, splitWords } from '../syntax/words.ts'
 import { checkFleetUnitName, parseFleetName } from './fleet-name.ts'
 import {
+  buildRequirements,
   type FleetRequirements,
   findRequirementConflict,
   fleetKeys,
   isFleetTrue,
-  metadataPair,
+  parseMetadataPair,
   readFleetRequirements,
-  requirementsOf,
   unrecognizedFleetKeys,
 } from './fleet-options.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
@@ -123,7 +123,7 @@ const valuesOf = (values: readonly Value[], keys: readonly string[]): readonly V
   keys.flatMap((key) => values.filter(({ option }) => option.name === key))
 
 const requirementsIn = (values: readonly Value[]): FleetRequirements =>
-  requirementsOf((keys) => valuesOf(values, keys).map(({ text }) => text), blanks)
+  buildRequirements((keys) => valuesOf(values, keys).map(({ text }) => text), blanks)
 
 const blanks = /[ \t\n\r]+/
 
@@ -189,7 +189,7 @@ const unlikely = (message: string, remedy: string): Complaint => ({
 const pairsRemedy = 'write one pair for each value that will do'
 
 function checkMetadata(key: string, text: string): Complaint | undefined {
-  const pair = metadataPair(text)
+  const pair = parseMetadataPair(text)
   const isCompared = /^!|^[^=]*[!<>~]|==/.test(text)
   if (pair === undefined || isCompared) {
     const remedy = isCompared

@@ -15,7 +15,7 @@ import {
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import { knownFleetKeys } from './fleet-options.ts'
-import { isRefused, optionOf, type RefusedBlock } from './read-options.ts'
+import { isRefusedBlock, optionOf, type RefusedBlock } from './read-options.ts'
 
 /** A syntax problem and the part of the file that it concerns. */
 export type TextProblem = {
@@ -44,14 +44,14 @@ export type TextProblem = {
 /** All syntax problems of a file, in file order. */
 export function textProblems(file: UnitFile): readonly TextProblem[] {
   const problems = file.blocks.flatMap(problemsOf)
-  const isLacking = !file.blocks.some((block) => isRefused(block) || optionOf(block) !== undefined)
+  const isLacking = !file.blocks.some((block) => isRefusedBlock(block) || optionOf(block) !== undefined)
   return isLacking ? [lackOfUnit(file), ...problems] : problems
 }
 
 function problemsOf(block: UnitFileBlock): readonly TextProblem[] {
   return [
     ...unreadableLine(block),
-    ...(isRefused(block) ? [refusal(block)] : ignoredLine(block)),
+    ...(isRefusedBlock(block) ? [refusal(block)] : ignoredLine(block)),
     ...(block.kind === 'header' ? misspeltSection(block) : []),
     ...(block.kind === 'assignment' ? misplacedRequirement(block) : []),
     ...(block.kind === 'assignment' || block.kind === 'junk' ? swallowedLines(block) : []),

@@ -9,8 +9,8 @@ import { baseName, isPathLength, parentPath, simplifyPath } from '../names/path-
 import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
 import {
   isLoadableName,
-  mangleRemarks,
   mangleUnitName,
+  mangleWarnings,
   parseUnitName,
   templateOf,
   unitNameParts,
@@ -274,7 +274,7 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
       read.push(typed.startsWith('/') ? typed : `/${typed}`)
       continue
     }
-    run.messages.push(...mangleRemarks(typed, operation))
+    run.messages.push(...mangleWarnings(typed, operation))
     run.remarksSaid = run.messages.length
     const name = mangleUnitName(typed)
     if (!name.ok) return err(`Failed to mangle unit name or path '${typed}': ${errnoText('invalid')}`)

@@ -11,12 +11,12 @@ import { parseUnitName, templateOf } from '../names/unit-name.ts'
 import { triggerOf } from './dependency-rules.ts'
 import type { LintFix, RuleFinding, SetFinding } from './finding.ts'
 import { fleetOptionsOf } from './fleet-rules.ts'
-import { dependenciesOf, type LintedUnit, lastHeader, type PlacedName, sectionRange } from './linted-unit.ts'
-import { addLineFix, atValue, fix, insertBelow } from './place.ts'
+import { type DependencyName, dependenciesOf, type LintedUnit, lastHeader, sectionRange } from './linted-unit.ts'
+import { addLineFix, atValue, fix, insertBelow } from './ranges.ts'
 import type { LintedSet, LintRules } from './rule.ts'
 
 /** A dependency that must be on the same machine. */
-type Need = Omit<PlacedName, 'assignment'> & {
+type Need = Omit<DependencyName, 'assignment'> & {
   /** The assignment that declares it: `Requires=db.service`. */
   readonly by: string
   /** What happens to the unit if the dependency is missing. */

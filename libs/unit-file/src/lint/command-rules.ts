@@ -9,29 +9,29 @@ import { parseExecLine } from '../values/exec-line.ts'
 import { uncapitalize } from '../values/unit-message.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
+  assignmentsOf,
   commandsOf,
   dependencyNames,
-  isOn,
+  isEnabled,
   type LintedAssignment,
   type LintedFile,
   type LintedUnit,
   serviceTypeOf,
   settingOf,
-  valuesOf,
 } from './linted-unit.ts'
-import { addLineFix, fix, removeBlock, replaceRange, replaceValue, valueRange, writeFix } from './place.ts'
-import { knownSpecifiers, placedSpecifiers } from './placed-specifiers.ts'
-import { type PlacedCommand, type PlacedWord, placedCommands, wordRange } from './placed-words.ts'
+import { addLineFix, fix, removeBlock, replaceRange, replaceValue, valueRange, writeFix } from './ranges.ts'
 import type { LintRules } from './rule.ts'
+import { findSpecifiers, knownSpecifiers } from './specifiers.ts'
+import { type CommandTokens, tokenizeExec, type WordToken, wordRange } from './tokens.ts'
 
 /** Each command of a file, with the assignment that it is part of. */
 const eachCommand = (file: LintedFile) =>
-  commandsOf(file).flatMap(({ block, key }) => placedCommands(block).map((command) => ({ block, key, command })))
+  commandsOf(file).flatMap(({ block, key }) => tokenizeExec(block).map((command) => ({ block, key, command })))
 
 /** Reports systemd's own messages about command lines. */
 function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, value } of commandsOf(file)) {
-    const first = placedCommands(block)[0]
+    const first = tokenizeExec(block)[0]
     const { findings } = parseExecLine(value, unit.expand)
     // systemd reports once per word, but each escape gets its own finding and position.
     if (findings.some(({ kind }) => kind === 'unknown-escape')) yield* unknownEscapes(block)
@@ -39,7 +39,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleF
       if (kind === 'unknown-escape') continue
       if (kind === 'bad-specifier') {
         // The rule for specifiers reports all other cases.
-        if (unit.parts?.kind !== 'template' && placedSpecifiers(value).every(({ letter }) => 'IPJf'.includes(letter))) {
+        if (unit.parts?.kind !== 'template' && findSpecifiers(value).every(({ letter }) => 'IPJf'.includes(letter))) {
           yield {
             id: 'UF031',
             range: valueRange(block),
@@ -101,7 +101,7 @@ function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: 
     return
   for (const { block, value } of commandsOf(file)) {
     const { commands } = parseExecLine(value, unit.expand)
-    for (const [index, command] of placedCommands(block).entries()) {
+    for (const [index, command] of tokenizeExec(block).entries()) {
       const path = commands[index]?.path
       if (path === undefined) continue
       const candidates = path.startsWith('/') ? [path] : programFolders.map((folder) => `${folder}/${path}`)
@@ -119,7 +119,7 @@ function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: 
 const shells = new Set(['sh', 'bash', 'dash', 'ash', 'zsh', 'ksh', 'busybox'])
 
 /** The script of `sh -c '…'`; undefined for any other command. */
-export function scriptOf({ program, args }: PlacedCommand): PlacedWord | undefined {
+export function shellScriptOf({ program, args }: CommandTokens): WordToken | undefined {
   const isEnv = baseName(program) === 'env'
   const shell = isEnv ? (args.find(({ word }) => !/^-|=/.test(word))?.word ?? '') : program
   if (!shells.has(baseName(shell))) return undefined
@@ -127,11 +127,11 @@ export function scriptOf({ program, args }: PlacedCommand): PlacedWord | undefin
   return at === -1 ? undefined : args[at + 1]
 }
 
-const isQuoted = ({ raw }: PlacedWord): boolean => /^["']/.test(raw)
+const isQuoted = ({ raw }: WordToken): boolean => /^["']/.test(raw)
 
 function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, command } of eachCommand(file)) {
-    if (scriptOf(command) !== undefined) continue
+    if (shellScriptOf(command) !== undefined) continue
     const found = command.args.find((word) => !isQuoted(word) && isOperator(word.raw))
     if (found !== undefined) {
       yield {
@@ -171,15 +171,15 @@ type Variables = { readonly has: (name: string) => boolean; readonly isWhole: bo
 function variablesOf(unit: LintedUnit): Variables {
   const section = typeSectionOf(unit.type)
   const names = new Set<string>()
-  for (const { value } of valuesOf(unit, section, 'Environment')) {
+  for (const { value } of assignmentsOf(unit, section, 'Environment')) {
     for (const word of valueOr(splitWords(value, escapedWords), [])) names.add(word.slice(0, word.indexOf('=')))
   }
-  for (const { value } of valuesOf(unit, section, 'PassEnvironment')) {
+  for (const { value } of assignmentsOf(unit, section, 'PassEnvironment')) {
     for (const name of value.split(/\s+/)) names.add(name)
   }
   const mayHaveMore =
     unit.main === undefined ||
-    valuesOf(unit, section, 'EnvironmentFile').length > 0 ||
+    assignmentsOf(unit, section, 'EnvironmentFile').length > 0 ||
     settingOf(unit, section, 'PAMName') !== undefined
   return { has: (name) => names.has(name) || ownVariables.test(name), isWhole: !mayHaveMore }
 }
@@ -188,7 +188,7 @@ function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const known = variablesOf(unit)
   for (const { block, command } of eachCommand(file)) {
     if (command.prefixes.includes(':')) continue
-    const script = scriptOf(command)
+    const script = shellScriptOf(command)
     for (const word of command.args) {
       if (word === script) yield* scriptVariables(block, word, known)
       else yield* wordVariables(word, known, command)
@@ -198,7 +198,7 @@ function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
 
 type Block = LintedAssignment['block']
 
-function* scriptVariables(block: Block, script: PlacedWord, known: Variables): Iterable<RuleFinding> {
+function* scriptVariables(block: Block, script: WordToken, known: Variables): Iterable<RuleFinding> {
   const doubled = (at: number, length: number, message: string): RuleFinding => {
     const range = valueRange(block, script.from + at, script.from + at + length)
     return {
@@ -225,7 +225,7 @@ function* scriptVariables(block: Block, script: PlacedWord, known: Variables): I
   }
 }
 
-function* wordVariables(word: PlacedWord, known: Variables, command: PlacedCommand): Iterable<RuleFinding> {
+function* wordVariables(word: WordToken, known: Variables, command: CommandTokens): Iterable<RuleFinding> {
   const { block } = word
   const text = word.word.replaceAll('$$', '__')
   const whole = /^\$([A-Za-z_]\w*)$/.exec(text)?.[1]
@@ -240,7 +240,7 @@ function* wordVariables(word: PlacedWord, known: Variables, command: PlacedComma
     }
   }
   // A word with spaces is probably a script, whose `$` is meant for the shell.
-  if (scriptOf(command) !== undefined || /\s/.test(text)) return
+  if (shellScriptOf(command) !== undefined || /\s/.test(text)) return
   const glued = /(?:^|[^\\])\$([A-Za-z_]\w*)/.exec(text)
   const name = glued?.[1]
   if (glued === null || name === undefined || whole !== undefined) return
@@ -260,7 +260,7 @@ function* wordVariables(word: PlacedWord, known: Variables, command: PlacedComma
 }
 
 /** A part of a word that the program reads as a format string. */
-type Format = { readonly word: PlacedWord; readonly from: number; readonly to: number }
+type Format = { readonly word: WordToken; readonly from: number; readonly to: number }
 
 const quotedOrPlain = String.raw`(?:\\?"[^"]*"|'[^']*'|[^\s"'\x60);|&]+)`
 
@@ -275,10 +275,10 @@ const formatsInScript = new RegExp(
   'g',
 )
 
-function formatsOf(command: PlacedCommand): readonly Format[] {
-  const whole = (word: PlacedWord | undefined): readonly Format[] =>
+function formatsOf(command: CommandTokens): readonly Format[] {
+  const whole = (word: WordToken | undefined): readonly Format[] =>
     word === undefined ? [] : [{ word, from: 0, to: word.raw.length }]
-  const script = scriptOf(command)
+  const script = shellScriptOf(command)
   if (script !== undefined) {
     return [...script.raw.matchAll(formatsInScript)].map(({ index, 0: text }) => ({
       word: script,
@@ -306,7 +306,7 @@ function formatsOf(command: PlacedCommand): readonly Format[] {
 function* percentFormats(file: LintedFile): Iterable<RuleFinding> {
   for (const { block, command } of eachCommand(file)) {
     for (const { word, from, to } of formatsOf(command)) {
-      const places = placedSpecifiers(word.raw).filter(
+      const places = findSpecifiers(word.raw).filter(
         (place) => place.from >= from && place.from < to && knownSpecifiers.has(place.letter) && place.letter !== 'i',
       )
       const first = places.find(({ letter }) => isTakenForSpecifier(letter))
@@ -359,7 +359,7 @@ function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
 
 function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const type = settingOf(unit, 'Service', 'Type') ?? 'simple'
-  if (!/^(?:simple|exec|idle)$/.test(type) || isOn(unit, 'Service', 'RemainAfterExit', false)) return
+  if (!/^(?:simple|exec|idle)$/.test(type) || isEnabled(unit, 'Service', 'RemainAfterExit', false)) return
   for (const { key, command } of eachCommand(file)) {
     if (key !== 'ExecStart' || !isContainerClient(command.program)) continue
     const run = command.args.findIndex(({ word }) => word === 'run')
@@ -387,7 +387,7 @@ function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
   // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.
   if ([unit.name, ...dependencyNames(unit, 'Before')].some(isUnitOfDocker)) return
   for (const { block, option, path } of unit.assignments) {
-    const client = option.type === 'command' ? placedCommands(block).find(isDocker) : undefined
+    const client = option.type === 'command' ? tokenizeExec(block).find(isDocker) : undefined
     if (client === undefined) continue
     const above = unit.assignments.find((assignment) => assignment.section === 'Unit' && assignment.path === path)
     yield {
@@ -404,7 +404,7 @@ function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
 
 const isUnitOfDocker = (name: string): boolean => /^(?:docker\.service|docker\.socket|containerd\.service)$/.test(name)
 
-const isDocker = ({ program }: PlacedCommand): boolean => baseName(program) === 'docker'
+const isDocker = ({ program }: CommandTokens): boolean => baseName(program) === 'docker'
 
 /** The lint rules for commands. */
 export const commandRules: LintRules = {

@@ -4,18 +4,16 @@ import { baseName } from '../names/path-text.ts'
 import { containerRuns, isContainerClient, runOption } from '../values/container-run.ts'
 import type { RuleFinding } from './finding.ts'
 import { commandsOf, type LintedUnit, settingOf } from './linted-unit.ts'
-import { addLineFix } from './place.ts'
-import { placedCommands, wordRange } from './placed-words.ts'
+import { addLineFix } from './ranges.ts'
 import type { LintRules } from './rule.ts'
+import { tokenizeExec, wordRange } from './tokens.ts'
 
 /** systemd's default start timeout of 90 seconds also applies to pulling the image. */
 function* pullsWithLimit(unit: LintedUnit): Iterable<RuleFinding> {
   if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
   if (['TimeoutStartSec', 'TimeoutSec'].some((key) => settingOf(unit, 'Service', key) !== undefined)) return
   for (const { block, path } of commandsOf(unit)) {
-    const pull = placedCommands(block).find(
-      ({ program, args }) => isContainerClient(program) && args[0]?.word === 'pull',
-    )
+    const pull = tokenizeExec(block).find(({ program, args }) => isContainerClient(program) && args[0]?.word === 'pull')
     if (pull === undefined) continue
     yield {
       id: 'UF121',
@@ -36,7 +34,7 @@ function* runOptions(unit: LintedUnit): Iterable<RuleFinding> {
     unit.main?.source.blocks.some((block) => block.kind === 'assignment' && /MachineOf$/.test(block.key)) ?? true
   for (const { block, path, value } of commands) {
     for (const run of containerRuns(value)) {
-      const [command] = placedCommands(block)
+      const [command] = tokenizeExec(block)
       if (command === undefined) continue
       const at = { path, range: wordRange(command.first) }
       // The name of an exited container stays in use unless the unit has `--rm` or a command that removes it.

@@ -7,18 +7,18 @@ import { byPosition } from './collector.ts'
 import type { LintContext, LintFix, LintRange, RuleFinding, SetFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
+  type DependencyName,
   dependenciesOf,
   dependencyNames,
   installTargetsOf,
-  isOn,
+  isEnabled,
   type LintedAssignment,
   type LintedFile,
   type LintedUnit,
-  lastOf,
-  type PlacedName,
+  lastAssignment,
   settingOf,
 } from './linted-unit.ts'
-import { dependsOn, type OrderEdge, orderOf } from './order.ts'
+import { dependsOn, type OrderEdge, orderingGraphOf } from './order.ts'
 import {
   addLineFix,
   atValue,
@@ -31,9 +31,9 @@ import {
   startOfFile,
   valueRange,
   writeFix,
-} from './place.ts'
-import { placedWords, wordRange } from './placed-words.ts'
+} from './ranges.ts'
 import type { LintedSet, LintRules } from './rule.ts'
+import { tokenizeValue, wordRange } from './tokens.ts'
 
 /** Targets that users often name without their suffix. */
 const wellKnownTargets = wordSet(`basic default emergency getty graphical local-fs multi-user network network-online
@@ -54,7 +54,7 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
       }
       continue
     }
-    for (const placed of placedWords(block, plainRawWords)) {
+    for (const placed of tokenizeValue(block, plainRawWords)) {
       const { word, raw } = placed
       const name = unit.expand(word)
       if (!name.ok || isUnitName(name.value)) continue
@@ -103,7 +103,7 @@ function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
     if (name.startsWith(`${stem}.`) || settingOf(unit, 'Service', 'Sockets')?.split(/\s+/).includes(name) === true)
       return true
     // Sockets and paths start before basic.target, which starts before the service.
-    return !name.endsWith('.timer') && isOn(unit, 'Unit', 'DefaultDependencies', true)
+    return !name.endsWith('.timer') && isEnabled(unit, 'Unit', 'DefaultDependencies', true)
   }
   // A socket, timer or path is implicitly ordered before the unit that it activates.
   return /^(?:socket|timer|path)$/.test(unit.type) && name.startsWith(`${stem}.`)
@@ -197,7 +197,7 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
   for (const dependency of dependenciesOf(unit, 'After')) {
     const { loaded: name } = dependency
     if (!/^(?:multi-user|graphical)\.target$/.test(name) || !into.has(name)) continue
-    if (!isOn(unit, 'Unit', 'DefaultDependencies', true)) continue
+    if (!isEnabled(unit, 'Unit', 'DefaultDependencies', true)) continue
     yield {
       id: 'UF090',
       ...dependency.at,
@@ -209,9 +209,9 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
 }
 
 /** A fix that removes the name from its assignment, or the whole assignment if it is the only name. */
-function removeName({ assignment, at }: PlacedName): LintFix {
+function removeName({ assignment, at }: DependencyName): LintFix {
   const { block, value } = assignment
-  const words = placedWords(block, plainRawWords)
+  const words = tokenizeValue(block, plainRawWords)
   const index = words.findIndex((word) => byPosition({ range: wordRange(word) }, at) === 0)
   if (words.length < 2 || index === -1) return fix(`remove ${assignment.key}=${value}`, removeBlock(block))
   const [from, to] =
@@ -220,7 +220,7 @@ function removeName({ assignment, at }: PlacedName): LintFix {
 }
 
 function* cycles(set: LintedSet): Iterable<SetFinding> {
-  const edges = orderOf(set)
+  const edges = orderingGraphOf(set)
   const done = new Set<string>()
   for (const start of edges.keys()) {
     const cycle = cycleFrom(start, edges, done)
@@ -330,12 +330,12 @@ export type Trigger = {
 export function triggerOf(unit: LintedUnit): Trigger | undefined {
   const { parts, loadedName, type } = unit
   if (parts === undefined || loadedName === undefined || !/^(?:socket|timer|path)$/.test(type)) return undefined
-  const isForEach = type === 'socket' && isOn(unit, 'Socket', 'Accept', false)
+  const isForEach = type === 'socket' && isEnabled(unit, 'Socket', 'Accept', false)
   if (isForEach) {
     const template = `${parts.prefix}@.service`
     return { written: template, loaded: template, isForEach }
   }
-  const given = lastOf(unit, typeSectionOf(type), type === 'socket' ? 'Service' : 'Unit')
+  const given = lastAssignment(unit, typeSectionOf(type), type === 'socket' ? 'Service' : 'Unit')
   if (given === undefined) {
     const serviceOf = (name: string): string => `${name.slice(0, -type.length)}service`
     return { written: serviceOf(unit.name), loaded: serviceOf(loadedName), isForEach }

@@ -5,7 +5,7 @@ import { parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { systemSearchPath } from '../systemd/unit-search-path.ts'
 import type { RuleFinding, SetFinding } from './finding.ts'
 import { type LintedFile, type LintedUnit, settingOf } from './linted-unit.ts'
-import { fix, insertAbove, keyRange, startOfFile } from './place.ts'
+import { fix, insertAbove, keyRange, startOfFile } from './ranges.ts'
 import type { LintedSet, LintRules } from './rule.ts'
 
 function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable<RuleFinding> {

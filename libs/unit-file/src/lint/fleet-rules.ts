@@ -16,15 +16,15 @@ import type { LintContext, RuleFinding, SetFinding } from './finding.ts'
 import {
   dependencyNames,
   filesOf,
-  isOn,
+  isEnabled,
   type LintedFile,
   type LintedUnit,
+  lastAssignment,
   lastHeader,
-  lastOf,
   serviceTypeOf,
 } from './linted-unit.ts'
 import { dependsOn } from './order.ts'
-import { atValue, fix, insertBelow, keyRange, startOfFile, valueRange, writeFix } from './place.ts'
+import { atValue, fix, insertBelow, keyRange, startOfFile, valueRange, writeFix } from './ranges.ts'
 import type { LintedSet, LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
@@ -89,7 +89,7 @@ function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
     yield { id: 'UF130', ...atValue(setting), message, remedy: 'write AtMostOne=true in that service' }
     return
   }
-  const mode = lastOf(unit, 'Service', 'KillMode')
+  const mode = lastAssignment(unit, 'Service', 'KillMode')
   if (mode?.value === 'process' || mode?.value === 'none') {
     const message = `KillMode=${mode.value} leaves processes behind, in spite of AtMostOne=`
     yield { id: 'UF130', ...atValue(mode), message, remedy: 'remove it, or write KillMode=mixed' }
@@ -169,7 +169,7 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
 
 /** Whether a unit stays active. BindsTo= on one that exits would stop the dependent unit too. */
 const staysActive = (unit: LintedUnit): boolean =>
-  unit.type !== 'service' || serviceTypeOf(unit) !== 'oneshot' || isOn(unit, 'Service', 'RemainAfterExit', false)
+  unit.type !== 'service' || serviceTypeOf(unit) !== 'oneshot' || isEnabled(unit, 'Service', 'RemainAfterExit', false)
 
 /** Whether one of the two units activates the other. */
 function isOneTrigger(unit: LintedUnit, peer: string): boolean {

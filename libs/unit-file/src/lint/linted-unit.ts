@@ -20,8 +20,8 @@ import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
 import type { ParsedValue } from '../values/value-parser.ts'
 import type { LintFile, LintRange } from './finding.ts'
-import { startOfFile, textRange } from './place.ts'
-import { placedWords, wordRange } from './placed-words.ts'
+import { startOfFile, textRange } from './ranges.ts'
+import { tokenizeValue, wordRange } from './tokens.ts'
 
 /** An assignment to a key that systemd knows in that section. */
 export type LintedAssignment = {
@@ -138,7 +138,7 @@ export const isValidValue = (assignment: LintedAssignment, unit: LintedUnit): bo
   parseAssignmentValue(assignment, unit).findings.length === 0
 
 /** The effective assignments to a key: for a list those after the last reset, otherwise the last one. */
-export function valuesOf(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
+export function assignmentsOf(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
   const all = unit.byKey.get(`${section}.${key}`)
   const last = all?.at(-1)
   if (all === undefined || last === undefined) return []
@@ -147,14 +147,14 @@ export function valuesOf(unit: LintedUnit, section: string, key: string): readon
   return all.slice(reset + 1).filter(({ value }) => value !== '')
 }
 
-export const lastOf = (unit: LintedUnit, section: string, key: string): LintedAssignment | undefined =>
-  valuesOf(unit, section, key).at(-1)
+export const lastAssignment = (unit: LintedUnit, section: string, key: string): LintedAssignment | undefined =>
+  assignmentsOf(unit, section, key).at(-1)
 
 /** The effective value of a single-valued key. */
 export const settingOf = (unit: LintedUnit, section: string, key: string): string | undefined =>
-  lastOf(unit, section, key)?.value
+  lastAssignment(unit, section, key)?.value
 
-export const isOn = (unit: LintedUnit, section: string, key: string, byDefault: boolean): boolean =>
+export const isEnabled = (unit: LintedUnit, section: string, key: string, byDefault: boolean): boolean =>
   parseBoolean(settingOf(unit, section, key) ?? '') ?? byDefault
 
 /** The service's effective `Type=`. */
@@ -162,11 +162,11 @@ export const serviceTypeOf = (unit: LintedUnit): string => {
   const given = settingOf(unit, 'Service', 'Type')
   if (given !== undefined) return given
   if (settingOf(unit, 'Service', 'BusName') !== undefined) return 'dbus'
-  return valuesOf(unit, 'Service', 'ExecStart').length > 0 ? 'simple' : 'oneshot'
+  return assignmentsOf(unit, 'Service', 'ExecStart').length > 0 ? 'simple' : 'oneshot'
 }
 
 /** A name in a dependency list, with its position. */
-export type PlacedName = {
+export type DependencyName = {
   /** The name as written, for messages and fixes. */
   readonly written: string
   /** The name with specifiers expanded (for a template, with the instance `i`), for comparisons. */
@@ -177,10 +177,10 @@ export type PlacedName = {
 }
 
 /** The unit names in the given dependency lists, such as `After`, with their positions. */
-export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): readonly PlacedName[] {
+export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): readonly DependencyName[] {
   return keys.flatMap((key) =>
-    valuesOf(unit, 'Unit', key).flatMap((assignment) =>
-      placedWords(assignment.block, plainRawWords).flatMap((word) => {
+    assignmentsOf(unit, 'Unit', key).flatMap((assignment) =>
+      tokenizeValue(assignment.block, plainRawWords).flatMap((word) => {
         const loaded = unit.expand(word.word)
         const at = { path: assignment.path, range: wordRange(word) }
         return loaded.ok ? [{ written: word.word, loaded: loaded.value, assignment, at }] : []
@@ -196,7 +196,7 @@ export const dependencyNames = (unit: LintedUnit, ...keys: readonly string[]): R
 /** The units in `WantedBy=` and `RequiredBy=`. */
 export const installTargetsOf = (unit: LintedUnit): readonly string[] =>
   ['WantedBy', 'RequiredBy'].flatMap((key) =>
-    valuesOf(unit, 'Install', key).flatMap(({ value }) => wordsUntilError(value, plainRawWords).words),
+    assignmentsOf(unit, 'Install', key).flatMap(({ value }) => wordsUntilError(value, plainRawWords).words),
   )
 
 /** The position for a finding about a missing setting: the section's header, or else the first line. */

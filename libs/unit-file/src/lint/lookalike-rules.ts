@@ -8,12 +8,12 @@ import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedWords } from '../syntax/words.ts'
 import { sectionsOf } from '../systemd/read-systemd.ts'
-import { scriptOf } from './command-rules.ts'
+import { shellScriptOf } from './command-rules.ts'
 import type { LintFix, LintRange, RuleFinding } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
-import { keyRange, rangeIn, replaceRange, valueRange } from './place.ts'
-import { type PlacedWord, placedCommands, placedWords } from './placed-words.ts'
+import { keyRange, rangeIn, replaceRange, valueRange } from './ranges.ts'
 import type { LintRules } from './rule.ts'
+import { tokenizeExec, tokenizeValue, type WordToken } from './tokens.ts'
 
 const names: Readonly<Record<string, string>> = {
   '\u00a0': 'a no-break space',
@@ -49,7 +49,7 @@ const quoteOrDash = /^[\u2018-\u201f\u00ab\u2010-\u2015\u2212]|(?<=[=:])[\u2018-
 /** A look-alike character and its position. */
 type Pasted = { readonly character: string; readonly at: number; readonly word: string }
 
-function pastedIn({ raw, from }: PlacedWord, isScript: boolean): readonly Pasted[] {
+function pastedIn({ raw, from }: WordToken, isScript: boolean): readonly Pasted[] {
   const isQuoted = /^["']/.test(raw)
   // Quoted text may contain any typography, unless it is a shell script.
   const patterns = isQuoted ? (isScript ? [blank] : []) : [blank, quoteOrDash]
@@ -61,10 +61,10 @@ function pastedIn({ raw, from }: PlacedWord, isScript: boolean): readonly Pasted
 function pastedInValue(block: AssignmentBlock): readonly Pasted[] {
   if (!/[^\0-\x7f]/.test(block.value)) return []
   if (knownOption(block.section ?? '', block.key)?.type !== 'command') {
-    return placedWords(block, relaxedWords).flatMap((word) => pastedIn(word, false))
+    return tokenizeValue(block, relaxedWords).flatMap((word) => pastedIn(word, false))
   }
-  return placedCommands(block).flatMap((command) => {
-    const script = scriptOf(command)
+  return tokenizeExec(block).flatMap((command) => {
+    const script = shellScriptOf(command)
     return [command.first, ...command.args].flatMap((word) => pastedIn(word, word === script))
   })
 }

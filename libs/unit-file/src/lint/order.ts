@@ -1,6 +1,6 @@
 /** The ordering graph (After= and Before=) of the linted units. */
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { dependenciesOf, dependencyNames, type LintedUnit, type PlacedName } from './linted-unit.ts'
+import { type DependencyName, dependenciesOf, dependencyNames, type LintedUnit } from './linted-unit.ts'
 import type { LintedSet } from './rule.ts'
 
 /** `from` starts after `to`, as declared in the file of `unit`. */
@@ -8,13 +8,13 @@ export type OrderEdge = {
   readonly from: string
   readonly to: string
   readonly unit: LintedUnit
-  readonly name: PlacedName
+  readonly name: DependencyName
 }
 
 type Edges = ReadonlyMap<string, readonly OrderEdge[]>
 
 /** All ordering edges of a set, indexed by the unit that starts later. */
-export const orderOf = (set: LintedSet): Edges =>
+export const orderingGraphOf = (set: LintedSet): Edges =>
   getOrCreate(orders, set, () => groupBy(set.units.flatMap(edgesOf), ({ from }) => from))
 
 const orders = new WeakMap<LintedSet, Edges>()
@@ -42,7 +42,7 @@ export function dependsOn(set: LintedSet, unit: string, other: string): boolean 
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     const own = units.get(next)
     const needed = own === undefined ? [] : dependencyNames(own, 'Requires', 'BindsTo')
-    for (const name of [...(orderOf(set).get(next) ?? []).map(({ to }) => to), ...needed]) {
+    for (const name of [...(orderingGraphOf(set).get(next) ?? []).map(({ to }) => to), ...needed]) {
       if (name === other || seen.size > stepsMax) return true
       if (seen.has(name)) continue
       seen.add(name)

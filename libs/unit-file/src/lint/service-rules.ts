@@ -10,20 +10,20 @@ import type { UnitRefusal } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
+  assignmentsOf,
   filesOf,
   installTargetsOf,
-  isOn,
+  isEnabled,
   type LintedUnit,
+  lastAssignment,
   lastHeader,
-  lastOf,
   sectionRange,
   serviceTypeOf,
   settingOf,
-  valuesOf,
 } from './linted-unit.ts'
-import { atValue, fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange } from './place.ts'
-import { placedSpecifiers } from './placed-specifiers.ts'
+import { atValue, fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange } from './ranges.ts'
 import type { LintRules } from './rule.ts'
+import { findSpecifiers } from './specifiers.ts'
 
 /** The finding for a unit that systemd refuses. It points at the first of `keys` that is set, or at the section. */
 type Verdict = readonly [id: LintId, keys: readonly string[], message: string, remedy: string]
@@ -36,7 +36,7 @@ function verdictOn(unit: LintedUnit, refusal: UnitRefusal): Verdict {
     case 'no-effect':
       return ['UF040', ['Type'], `${name} has no command to start, and is refused`, 'add ExecStart=']
     case 'several-start-commands': {
-      const { length } = valuesOf(unit, 'Service', 'ExecStart')
+      const { length } = assignmentsOf(unit, 'Service', 'ExecStart')
       const message = `there are ${length} ExecStart= and the service is not Type=oneshot: it is refused`
       return ['UF041', ['ExecStart'], message, 'write Type=oneshot, or an empty ExecStart= above the one that counts']
     }
@@ -96,7 +96,7 @@ function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   if (refusal === undefined) return
   const [id, keys, message, remedy] = verdictOn(unit, refusal)
   const section = typeSectionOf(unit.type)
-  const blamed = keys.map((key) => lastOf(unit, section, key)).find((found) => found !== undefined)
+  const blamed = keys.map((key) => lastAssignment(unit, section, key)).find((found) => found !== undefined)
   yield {
     id,
     range: blamed === undefined ? sectionRange(main, section) : textRange(blamed.block),
@@ -129,7 +129,7 @@ function startLimit(unit: LintedUnit): { readonly seconds: number; readonly burs
 
 function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (unit.type !== 'service') return
-  const restart = lastOf(unit, 'Service', 'Restart')
+  const restart = lastAssignment(unit, 'Service', 'Restart')
   if (restart === undefined || restart.value === 'no') return
   const { seconds, burst } = startLimit(unit)
   const delay = secondsOf(unit, 'Service', ['RestartSec'], 0.1)
@@ -142,7 +142,7 @@ function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
       remedy: 'write RestartSec=5, or leave the start limit on',
     }
   }
-  const written = lastOf(unit, 'Service', 'RestartSec')
+  const written = lastAssignment(unit, 'Service', 'RestartSec')
   if (isOff || written === undefined || delay * burst <= seconds) return
   yield {
     id: 'UF068',
@@ -156,10 +156,11 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   const { main } = unit
   if (unit.type !== 'service' || main === undefined) return
   const type = serviceTypeOf(unit)
-  const given = lastOf(unit, 'Service', 'Type')
+  const given = lastAssignment(unit, 'Service', 'Type')
   if (type === 'forking' && given !== undefined && settingOf(unit, 'Service', 'PIDFile') === undefined) {
     // A script that starts daemons and exits has no main process.
-    const isScript = isOn(unit, 'Service', 'RemainAfterExit', false) || !isOn(unit, 'Service', 'GuessMainPID', true)
+    const isScript =
+      isEnabled(unit, 'Service', 'RemainAfterExit', false) || !isEnabled(unit, 'Service', 'GuessMainPID', true)
     yield {
       id: 'UF062',
       ...atValue(given),
@@ -168,7 +169,7 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
       severity: isScript ? 'info' : undefined,
     }
   }
-  const [start] = valuesOf(unit, 'Service', 'ExecStart')
+  const [start] = assignmentsOf(unit, 'Service', 'ExecStart')
   if (start === undefined) return
   const restart = settingOf(unit, 'Service', 'Restart')
   if (type !== 'oneshot' && (restart === undefined || restart === 'no')) {
@@ -230,11 +231,11 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   /** For a key that is not a list, only the last assignment counts. */
   const counts = (block: AssignmentBlock): boolean =>
     knownOption(block.section ?? '', block.key)?.list !== false ||
-    lastOf(unit, block.section ?? '', block.key)?.block === block
+    lastAssignment(unit, block.section ?? '', block.key)?.block === block
   const usesInstance = main.source.blocks.some(
     (block) =>
       block.kind === 'assignment' &&
-      placedSpecifiers(block.value).some(({ letter }) => 'iIfnNjJ'.includes(letter)) &&
+      findSpecifiers(block.value).some(({ letter }) => 'iIfnNjJ'.includes(letter)) &&
       counts(block),
   )
   // A socket passes each connection to an instance whose name does not matter.
@@ -249,7 +250,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
     }
     return
   }
-  const wanted = lastOf(unit, 'Install', 'WantedBy') ?? lastOf(unit, 'Install', 'RequiredBy')
+  const wanted = lastAssignment(unit, 'Install', 'WantedBy') ?? lastAssignment(unit, 'Install', 'RequiredBy')
   const isPlain = installTargetsOf(unit).some((name) => !name.includes('@'))
   if (wanted === undefined || !isPlain || settingOf(unit, 'Install', 'DefaultInstance') !== undefined) return
   yield {
@@ -263,9 +264,9 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
 }
 
 function* timers(unit: LintedUnit): Iterable<RuleFinding> {
-  const persistent = lastOf(unit, 'Timer', 'Persistent')
-  if (persistent === undefined || !isOn(unit, 'Timer', 'Persistent', false)) return
-  if (valuesOf(unit, 'Timer', 'OnCalendar').length > 0) return
+  const persistent = lastAssignment(unit, 'Timer', 'Persistent')
+  if (persistent === undefined || !isEnabled(unit, 'Timer', 'Persistent', false)) return
+  if (assignmentsOf(unit, 'Timer', 'OnCalendar').length > 0) return
   // A timer without any trigger gets a more severe finding elsewhere.
   if (!unit.assignments.some(({ section, key }) => section === 'Timer' && /^On/.test(key))) return
   yield {

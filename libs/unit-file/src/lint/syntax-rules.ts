@@ -6,7 +6,7 @@ import { byteLength, isValidUtf8, validUtf8Length } from '../syntax/byte-text.ts
 import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
-  endsEscaped,
+  endsInBackslash,
   type HeaderBlock,
   isComment,
   type JunkBlock,
@@ -33,7 +33,7 @@ import {
   textRange,
   valueRange,
   writeFix,
-} from './place.ts'
+} from './ranges.ts'
 import type { LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
@@ -229,7 +229,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
     const last = block.lines.length - 1
     const text = block.lines[last]?.text ?? ''
     const spaced = /\\[ \t]+$/.exec(text)
-    if (spaced !== null && endsEscaped(text.trimEnd())) {
+    if (spaced !== null && endsInBackslash(text.trimEnd())) {
       const isContinued = looksLikeContinuation(next)
       const from = isContinued ? spaced.index + 1 : text.slice(0, spaced.index).trimEnd().length
       yield {
@@ -243,7 +243,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         ),
       }
     }
-    if (block.lastLine > block.line + last && endsEscaped(text)) {
+    if (block.lastLine > block.line + last && endsInBackslash(text)) {
       yield {
         id: 'UF013',
         range: lineRange(block, last, text.length - 1),

@@ -8,12 +8,12 @@ import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import { isKnownTo } from './keys-since.ts'
 import { type LintedAssignment, type LintedFile, type LintedUnit, parseAssignmentValue } from './linted-unit.ts'
-import { fix, keyRange, replaceValue, valueRange, writeFix } from './place.ts'
-import { knownSpecifiers, placedSpecifiers, specifiersSince } from './placed-specifiers.ts'
-import { placedWords, wordRange } from './placed-words.ts'
+import { fix, keyRange, replaceValue, valueRange, writeFix } from './ranges.ts'
 import type { LintRules } from './rule.ts'
+import { findSpecifiers, knownSpecifiers, specifiersSince } from './specifiers.ts'
 import { suggestWord } from './suggest-word.ts'
-import { capabilityNames, choicesOf } from './value-words.ts'
+import { tokenizeValue, wordRange } from './tokens.ts'
+import { allowedValuesOf, capabilityNames } from './value-words.ts'
 
 /** Faults that have the same finding for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
@@ -52,7 +52,7 @@ function* badValues(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
 
 function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFinding): RuleFinding {
   const { block, key, value, option } = assignment
-  const [first] = option.specifiers ? [] : placedSpecifiers(value)
+  const [first] = option.specifiers ? [] : findSpecifiers(value)
   if (first !== undefined) {
     return {
       id: 'UF032',
@@ -107,7 +107,7 @@ function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: 
     case 'UF037':
       return [`${key}=: ${reason}`, 'write a name that systemd knows']
     default: {
-      const choices = choicesOf(option.type, key)
+      const choices = allowedValuesOf(option.type, key)
       return [`${setting} is not understood: ${reason}`, choices ? `write one of ${choices.join(', ')}` : manual]
     }
   }
@@ -160,7 +160,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
       return word === undefined ? undefined : calendarWords[word]
     }
     case 'UF025': {
-      const choices = choicesOf(option.type, key)
+      const choices = allowedValuesOf(option.type, key)
       return choices === undefined ? undefined : suggestWord(value.replace(/^["']|["']$/g, ''), choices)
     }
     default:
@@ -205,7 +205,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
   const isPlain = unit.parts?.kind === 'plain' && file.role === 'unit'
   for (const { section, block, key, value, option } of file.assignments) {
     if (!option.specifiers && section !== 'Install') continue
-    for (const { letter, from } of placedSpecifiers(value)) {
+    for (const { letter, from } of findSpecifiers(value)) {
       const range = valueRange(block, from, from + 2)
       const since = specifiersSince.get(letter)
       if (since !== undefined && since > systemdVersion) {
@@ -253,7 +253,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
 
 /** Why a known specifier cannot be expanded; undefined if it can, or if another rule reports it. */
 function noValue(value: string, unit: LintedUnit): string | undefined {
-  const letters = placedSpecifiers(value).map(({ letter }) => letter)
+  const letters = findSpecifiers(value).map(({ letter }) => letter)
   if (letters.length === 0 || unit.parts?.kind === 'template') return undefined
   if (!letters.every((letter) => knownSpecifiers.has(letter))) return undefined
   const expanded = unit.expand(value)
@@ -273,7 +273,7 @@ function* environments({ assignments }: LintedFile): Iterable<RuleFinding> {
       }
     }
     if (key !== 'Environment') continue
-    for (const word of placedWords(block, escapedWords)) {
+    for (const word of tokenizeValue(block, escapedWords)) {
       const [, name, secret] = /^([A-Za-z_]\w*)=(.+)$/s.exec(word.word) ?? []
       if (name === undefined || secret === undefined || !isSecretName(name) || /^[/%@$]|^file:/.test(secret)) continue
       yield {
@@ -293,7 +293,7 @@ const isSecretName = (name: string): boolean =>
 function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, option } of assignments) {
     if (option.type !== 'capabilities') continue
-    for (const placed of placedWords(block, quotedWords)) {
+    for (const placed of tokenizeValue(block, quotedWords)) {
       const { word, raw } = placed
       const name = word.replace(/^~/, '').toLowerCase()
       if (name === '' || capabilityNames.has(name) || /^\d{1,2}$/.test(name)) continue

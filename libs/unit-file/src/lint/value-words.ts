@@ -12,7 +12,7 @@ const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
 }
 
 /** The allowed values of a key that has a small fixed set; otherwise undefined. */
-export const choicesOf = (type: OptionType, key: string): readonly string[] | undefined =>
+export const allowedValuesOf = (type: OptionType, key: string): readonly string[] | undefined =>
   byType[type] ?? enumerationWords(key)
 
 /** Names of capabilities as of Linux 5.9, which systemd 252 knows, in lower case. */

@@ -22,7 +22,8 @@ export function hashedName(name: string): string {
 /** Whether a plain name has the form of `hashedName`, so that no path can be read from it. */
 export const isHashedName = (name: string): boolean => /._[0-9a-f]{16}\.[a-z]+$/s.test(name) && !name.includes('@')
 
-const littleEndianHex = (value: bigint): string => bytesToHex(hexToBytes(value.toString(16).padStart(hashDigits, '0')).reverse())
+const littleEndianHex = (value: bigint): string =>
+  bytesToHex(hexToBytes(value.toString(16).padStart(hashDigits, '0')).reverse())
 
 /** SipHash-2-4 of the bytes plus a terminating NUL, which systemd includes. */
 function sipHash(text: Uint8Array): bigint {

@@ -99,7 +99,11 @@ const unknown = 'unknown-specifier'
 const noValueMessage = (kind: string): string =>
   ({ hashed: 'File name too long', 'no-file': 'No such file or directory' })[kind] ?? 'Invalid argument'
 
-function expand(unitName: string, text: string, valueFor: (specifier: string, unit: UnitNameParts) => Value): Expansion {
+function expand(
+  unitName: string,
+  text: string,
+  valueFor: (specifier: string, unit: UnitNameParts) => Value,
+): Expansion {
   if (!text.includes('%')) return ok(text)
   const unit = parseUnitName(unitName)
   if (!unit.ok) return err({ kind: 'invalid-unit-name', specifier: '', message: unit.error.message })

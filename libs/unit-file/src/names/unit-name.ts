@@ -184,7 +184,7 @@ const isValidGlob = (text: string): boolean => isGlob(text) && text.search(forbi
  *
  * @param operation as in “to enable”
  */
-export function mangleRemarks(text: string, operation: string): readonly string[] {
+export function mangleWarnings(text: string, operation: string): readonly string[] {
   if (text === '' || isUnitName(text)) return []
   const isPattern = isValidGlob(text)
   const pattern = `Glob pattern passed ${operation}, but globs are not supported for this.`

@@ -172,7 +172,7 @@ function runEnd(lines: readonly PhysicalLine[], from: number, kind: LineKind): n
 }
 
 /** Whether a physical line is a complete logical line: no continuation and no byte order mark. */
-const isWhole = (text: string): boolean => !endsEscaped(text) && text.charCodeAt(0) !== 0xfeff
+const isWhole = (text: string): boolean => !endsInBackslash(text) && text.charCodeAt(0) !== 0xfeff
 
 /** A joined logical line with the position of each part. `parts` is omitted if it is a single physical line. */
 type LogicalText = {
@@ -205,7 +205,7 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
     const marked: boolean = !markSeen && line.text.startsWith(byteOrderMark)
     if (marked) markSeen = true
     const text = marked ? line.text.slice(1) : line.text
-    const continued = endsEscaped(text)
+    const continued = endsInBackslash(text)
     lengthBytes += byteLength(text)
     if (index > from && lengthBytes > longLineBytesMax) return joined(index - from + 1, index + 1, true)
     parts.push({ start: length, line: index + 1, column: marked ? 2 : 1 })
@@ -216,7 +216,7 @@ function joinLines(lines: readonly PhysicalLine[], from: number, markSeenBefore:
 }
 
 /** Whether a line ends in an unescaped backslash. */
-export function endsEscaped(text: string): boolean {
+export function endsInBackslash(text: string): boolean {
   let count = 0
   while (count < text.length && text.charCodeAt(text.length - 1 - count) === 0x5c) count += 1
   return count % 2 === 1

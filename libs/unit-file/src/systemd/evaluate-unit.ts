@@ -11,7 +11,7 @@ import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { quotedRawWords, wordsUntilError } from '../syntax/words.ts'
 import type { ExecCommand, ExpandWord } from '../values/exec-line.ts'
-import { resetFindings } from '../values/obsolete-keys.ts'
+import { keyWarnings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
 import {
@@ -263,7 +263,7 @@ class EvaluationState {
     const place = file === undefined ? { line } : { line, file }
     if (value === '' && (option.reset || adds(option))) {
       if (option.reset) this.#reset(name)
-      for (const finding of resetFindings(key, section)) this.messages.push({ ...finding, ...place })
+      for (const finding of keyWarnings(key, section)) this.messages.push({ ...finding, ...place })
       return undefined
     }
     const isSet = this.settings.has(name)

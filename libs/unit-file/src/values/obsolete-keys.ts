@@ -19,12 +19,12 @@ const obsoleteDependencies: Readonly<Record<string, string>> = {
 }
 
 /** systemd-oomd watches services, scopes and slices only. */
-export const isUnsupported = (section: string, key: string): boolean =>
+export const isUnsupportedKey = (section: string, key: string): boolean =>
   /^ManagedOOM(?:Swap|MemoryPressure)/.test(key) && /^(?:Socket|Mount|Swap)$/.test(section)
 
 /** The messages that systemd logs for a key even if the assignment is only a reset. */
-export function resetFindings(key: string, section = ''): readonly ValueFinding[] {
-  if (isUnsupported(section, key)) return [warning(`${key}= is not supported for this unit type, ignoring.`)]
+export function keyWarnings(key: string, section = ''): readonly ValueFinding[] {
+  if (isUnsupportedKey(section, key)) return [warning(`${key}= is not supported for this unit type, ignoring.`)]
   const dependency = obsoleteDependencies[key]
   if (dependency !== undefined) {
     const advice = `replacing by ${dependency}=, please update your unit file`

@@ -3,7 +3,7 @@
  * docs/rules/unit-files.md §1.4, §3, §4.4. Types without a parser (secure bits) are kept unchecked.
  */
 
-import { isUnsupported, resetFindings } from './obsolete-keys.ts'
+import { isUnsupportedKey, keyWarnings } from './obsolete-keys.ts'
 import { choiceParsers } from './read-choice-value.ts'
 import { dependencyParsers } from './read-dependency-value.ts'
 import { deviceParsers } from './read-device-value.ts'
@@ -18,11 +18,11 @@ import { anyText, type ParsedValue, type ValueInput, type ValueParsers } from '.
 /** Parses a value with the parser for its key's type. */
 export function readValue(input: ValueInput): ParsedValue {
   const { section, key, option } = input
-  if (isUnsupported(section, key)) return { findings: resetFindings(key, section) }
+  if (isUnsupportedKey(section, key)) return { findings: keyWarnings(key, section) }
   const parsed = (parsers[option.type] ?? anyText)(input)
   // systemd warns about an obsolete key before it parses the value, but about MemoryLimit= only after it.
   if (option.replacedBy === undefined || (key === 'MemoryLimit' && parsed.values === undefined)) return parsed
-  return { ...parsed, findings: [...resetFindings(key), ...parsed.findings] }
+  return { ...parsed, findings: [...keyWarnings(key), ...parsed.findings] }
 }
 
 const parsers: ValueParsers = {

@@ -208,7 +208,8 @@ export type Job = {
  * Whether the job of `unit` must wait for the job of `other`. Starts follow the `After=` order and stops the reverse
  * order. Between two ordered or conflicting units, a stop always runs before a start.
  */
-export function waitsFor(  graph: UnitGraph,
+export function waitsFor(
+  graph: UnitGraph,
   unit: string,
   phase: JobPhase,
   other: string,

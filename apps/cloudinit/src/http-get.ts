@@ -1,20 +1,20 @@
 /** HTTP GET with retries, because the network or the server may not be ready while the machine boots. */
 import { backoffMs, type Clock } from '@cluster/prelude'
 
-export type GetOptions = {
+export type HttpGetOptions = {
   readonly headers?: Readonly<Record<string, string>>
   /** Treat a status such as 404 as an error. Otherwise it means that the resource is absent. */
   readonly isRequired?: boolean
 }
 
-export type Get = (url: string, options?: GetOptions) => Promise<Uint8Array | undefined>
+export type HttpGet = (url: string, options?: HttpGetOptions) => Promise<Uint8Array | undefined>
 
 const triesMax = 15
 const sizeBytesMax = 8 * 1024 * 1024
 
 /** Retries after network errors and 5xx responses, with a back-off from 0.1 to 5 seconds. */
-export const createGet =
-  (clock: Clock, signal: AbortSignal): Get =>
+export const createHttpGet =
+  (clock: Clock, signal: AbortSignal): HttpGet =>
   async (url, { headers = {}, isRequired = false } = {}) => {
     for (let tries = 1; ; tries += 1) {
       const answer = await request(url, headers, signal)

@@ -17,24 +17,24 @@ export type TranslateOptions = {
 }
 
 /** A type of Quadlet file. */
-export type UnitType = {
+export type QuadletType = {
   /** The type's own section, such as `Container`. */
   readonly section: string
   /** The suffix in the service's name, such as `-volume`. */
   readonly suffix: string
   readonly keys: ReadonlySet<string>
   /** The name of the resource in podman: the container, volume, network and so on. */
-  readonly resource: (unit: Unit) => string
+  readonly resource: (unit: Quadlet) => string
   /** Fills the service's sections. */
-  readonly write: (unit: Unit) => void
+  readonly write: (unit: Quadlet) => void
 }
 
-export type Unit = {
+export type Quadlet = {
   /** The path as the caller gave it. */
   readonly path: string
   /** The file name, such as `web.container`. */
   readonly name: string
-  readonly type: UnitType
+  readonly type: QuadletType
   /** The sections of the service being generated. */
   readonly sections: Section[]
   /** The section of the file's type, as written. */
@@ -42,9 +42,9 @@ export type Unit = {
   /** Keyed by position and message, to remove duplicates: a value may be read once for each command of the service. */
   readonly problems: Map<string, QuadletProblem>
   /** Files whose services must be on the same machine, and where each is named. */
-  readonly needs: Map<Unit, string | Line>
+  readonly needs: Map<Quadlet, string | Line>
   /** All files of the set, by name. */
-  readonly all: ReadonlyMap<string, Unit>
+  readonly all: ReadonlyMap<string, Quadlet>
   readonly options: TranslateOptions
 }
 
@@ -53,7 +53,7 @@ export type Unit = {
 const assignments = (section: Section | undefined, key: string): readonly Line[] =>
   section?.lines.filter((line) => line.key === key) ?? []
 
-export const hasKey = (unit: Unit, key: string): boolean => assignments(unit.own, key).length > 0
+export const hasKey = (unit: Quadlet, key: string): boolean => assignments(unit.own, key).length > 0
 
 /** The assignments since the last empty one. */
 export function lines(section: Section | undefined, key: string): readonly Line[] {
@@ -62,10 +62,10 @@ export function lines(section: Section | undefined, key: string): readonly Line[
 }
 
 /** The last assignment, without quotes around it; empty if there is none. */
-export const lastValue = (unit: Unit, key: string): string => last(unit.own, key)
+export const lastValue = (unit: Quadlet, key: string): string => last(unit.own, key)
 
 /** The last value of a key in `[Service]`, without surrounding quotes. */
-export const serviceValue = (unit: Unit, key: string): string => last(findSection(unit.sections, 'Service'), key)
+export const serviceValue = (unit: Quadlet, key: string): string => last(findSection(unit.sections, 'Service'), key)
 
 function last(section: Section | undefined, key: string): string {
   const value = assignments(section, key).at(-1)?.value.trimEnd() ?? ''
@@ -75,46 +75,56 @@ function last(section: Section | undefined, key: string): string {
 export const wordsIn = ({ value }: Line): readonly string[] =>
   valueOr(splitWords(value, { quotes: 'undone', escapes: 'kept', openQuote: 'allow' }), [])
 
-export const words = (unit: Unit, key: string): readonly string[] => lines(unit.own, key).flatMap(wordsIn)
+export const wordValues = (unit: Quadlet, key: string): readonly string[] => lines(unit.own, key).flatMap(wordsIn)
 
-export const args = (unit: Unit, key: string): readonly string[] =>
+export const argValues = (unit: Quadlet, key: string): readonly string[] =>
   lines(unit.own, key).flatMap((line) => argsOf(unit, line))
 
 /** The arguments of the last assignment only, as for `Exec=`. */
-export const lastArgs = (unit: Unit, key: string): readonly string[] =>
+export const lastArgs = (unit: Quadlet, key: string): readonly string[] =>
   assignments(unit.own, key)
     .slice(-1)
     .flatMap((line) => argsOf(unit, line))
 
-function argsOf(unit: Unit, line: Line): readonly string[] {
+function argsOf(unit: Quadlet, line: Line): readonly string[] {
   const split = splitWords(line.value, { quotes: 'undone', escapes: 'c', openQuote: 'allow' })
   if (split.ok) return split.value
   const message = `podman drops ${line.key}= as a whole: it has an unknown escape`
-  warn(unit, 'dropped-value', line, message, 'write \\\\ for \\')
+  addWarning(unit, 'dropped-value', line, message, 'write \\\\ for \\')
   return []
 }
 
 /** The `NAME=VALUE` and `NAME` items of a key, sorted by name. The last item of a name wins. */
-export function keyValuePairs(unit: Unit, key: string): readonly string[] {
-  const byName = new Map(args(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
+export function keyValuePairs(unit: Quadlet, key: string): readonly string[] {
+  const byName = new Map(argValues(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
 }
 
-export const isTrue = (unit: Unit, key: string): boolean => /^(?:1|yes|true|on)$/i.test(lastValue(unit, key))
+export const isTrue = (unit: Quadlet, key: string): boolean => /^(?:1|yes|true|on)$/i.test(lastValue(unit, key))
 
 // Reporting problems
 
-export const refuse = (unit: Unit, kind: QuadletErrorKind, at: string | Line, message: string, remedy: string): void =>
-  report(unit, { severity: 'error', kind, ...placeOf(unit, at), message, remedy })
+export const addError = (
+  unit: Quadlet,
+  kind: QuadletErrorKind,
+  at: string | Line,
+  message: string,
+  remedy: string,
+): void => addProblem(unit, { severity: 'error', kind, ...placeOf(unit, at), message, remedy })
 
-export const warn = (unit: Unit, kind: QuadletWarning, at: string | Line, message: string, remedy: string): void =>
-  report(unit, { severity: 'warning', kind, ...placeOf(unit, at), message, remedy })
+export const addWarning = (
+  unit: Quadlet,
+  kind: QuadletWarning,
+  at: string | Line,
+  message: string,
+  remedy: string,
+): void => addProblem(unit, { severity: 'warning', kind, ...placeOf(unit, at), message, remedy })
 
-export const report = ({ problems }: Unit, problem: QuadletProblem): void => {
+export const addProblem = ({ problems }: Quadlet, problem: QuadletProblem): void => {
   problems.set(`${problem.path}:${problem.line}: ${problem.message}`, problem)
 }
 
-function placeOf(unit: Unit, at: string | Line): { readonly path: string; readonly line: number } {
+function placeOf(unit: Quadlet, at: string | Line): { readonly path: string; readonly line: number } {
   const found =
     typeof at === 'string' ? [...unit.sections, unit.own].flatMap((section) => assignments(section, at)).at(-1) : at
   return { path: found?.path ?? unit.path, line: found?.line ?? 1 }
@@ -123,21 +133,21 @@ function placeOf(unit: Unit, at: string | Line): { readonly path: string; readon
 // Building the service
 
 /** Adds an assignment at the end of a section. */
-export const add = (unit: Unit, section: 'Unit' | 'Service', key: string, value: string): void => {
+export const addSetting = (unit: Quadlet, section: 'Unit' | 'Service', key: string, value: string): void => {
   ensureSection(unit.sections, section).lines.push({ key, value, path: unit.path, line: 1 })
 }
 
 /** Adds an assignment to `[Service]` if the file has none. */
-export const addDefault = (unit: Unit, key: string, value: string): void => {
-  if (serviceValue(unit, key) === '') add(unit, 'Service', key, value)
+export const addDefault = (unit: Quadlet, key: string, value: string): void => {
+  if (serviceValue(unit, key) === '') addSetting(unit, 'Service', key, value)
 }
 
 /** Sets a value in `[Service]`, replacing the last assignment in place if there is one. */
-export function setServiceValue(unit: Unit, key: string, value: string): void {
+export function setServiceValue(unit: Quadlet, key: string, value: string): void {
   const service = ensureSection(unit.sections, 'Service')
   const index = service.lines.findLastIndex((line) => line.key === key)
   const found = service.lines[index]
-  if (found === undefined) add(unit, 'Service', key, value)
+  if (found === undefined) addSetting(unit, 'Service', key, value)
   else service.lines[index] = { ...found, value }
 }
 
@@ -162,11 +172,11 @@ export const quoteWord = (word: string): string =>
 const hexEscape = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
 
 /** Renders a podman command line, including the file's global options. */
-export const podman = (unit: Unit, command: readonly string[]): string =>
+export const podmanLine = (unit: Quadlet, command: readonly string[]): string =>
   [
     unit.options.podman ?? '/usr/bin/podman',
     ...lines(unit.own, 'ContainersConfModule').map(({ value }) => `--module=${value}`),
-    ...args(unit, 'GlobalArgs'),
+    ...argValues(unit, 'GlobalArgs'),
     ...command,
   ]
     .map(quoteWord)

@@ -2,10 +2,10 @@
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { firstWord, relaxedWords, skipSeparators, type WordSyntax } from '../syntax/words.ts'
 import type { LintRange } from './finding.ts'
-import { valueRange } from './place.ts'
+import { valueRange } from './ranges.ts'
 
 /** A word of a value. */
-export type PlacedWord = {
+export type WordToken = {
   /** The word after unquoting and unescaping. */
   readonly word: string
   /** The word as written, with its quotes and escapes. */
@@ -17,12 +17,12 @@ export type PlacedWord = {
 }
 
 /** The range of a word in its file. */
-export const wordRange = ({ block, from, to }: PlacedWord): LintRange => valueRange(block, from, to)
+export const wordRange = ({ block, from, to }: WordToken): LintRange => valueRange(block, from, to)
 
 /** Splits a value into words, up to the end or the first syntax error. */
-export function placedWords(block: AssignmentBlock, syntax: WordSyntax, start = 0): readonly PlacedWord[] {
+export function tokenizeValue(block: AssignmentBlock, syntax: WordSyntax, start = 0): readonly WordToken[] {
   const { value } = block
-  const words: PlacedWord[] = []
+  const words: WordToken[] = []
   for (let from = skipSeparators(value, start); ; ) {
     const next = firstWord(value, from, syntax)
     if (!next.ok || next.value === undefined) return words
@@ -34,21 +34,21 @@ export function placedWords(block: AssignmentBlock, syntax: WordSyntax, start = 
 }
 
 /** One command of an `Exec…=` value. */
-export type PlacedCommand = {
+export type CommandTokens = {
   /** The first word without its prefixes. */
   readonly program: string
   /** The prefix characters of the command: `-`, `@`, `:`, `+`, `!`. */
   readonly prefixes: string
   /** The first word. */
-  readonly first: PlacedWord
+  readonly first: WordToken
   /** The arguments, without the `argv[0]` of an `@` command. */
-  readonly args: readonly PlacedWord[]
+  readonly args: readonly WordToken[]
 }
 
 /** The commands of a value, separated by a lone `;`. */
-export function placedCommands(block: AssignmentBlock): readonly PlacedCommand[] {
-  const commands: PlacedCommand[] = []
-  let words: PlacedWord[] = []
+export function tokenizeExec(block: AssignmentBlock): readonly CommandTokens[] {
+  const commands: CommandTokens[] = []
+  let words: WordToken[] = []
   const close = (): void => {
     const [first, ...rest] = words
     words = []
@@ -57,7 +57,7 @@ export function placedCommands(block: AssignmentBlock): readonly PlacedCommand[]
     const args = prefixes.includes('@') ? rest.slice(1) : rest
     commands.push({ program: first.word.slice(prefixes.length), prefixes, first, args })
   }
-  for (const word of placedWords(block, relaxedWords)) {
+  for (const word of tokenizeValue(block, relaxedWords)) {
     if (word.raw === ';') close()
     else words.push(word)
   }

@@ -1,33 +1,32 @@
 /** Building blocks for the tables that map Quadlet keys to podman arguments. */
 import {
-  args,
+  addError,
+  argValues,
   hasKey,
   isTrue,
   keyValuePairs,
   lastValue,
   lines,
-  refuse,
-  type Unit,
-  type UnitType,
-  words,
-} from './unit.ts'
+  type Quadlet,
+  type QuadletType,
+  wordValues,
+} from './quadlet.ts'
 
 /** One table row: the keys that it handles, and the podman arguments that it produces. */
-export type Row = { readonly keys: readonly string[]; readonly words: (unit: Unit) => readonly string[] }
+export type FlagMapping = { readonly keys: readonly string[]; readonly words: (unit: Quadlet) => readonly string[] }
 
 /** How a key is read (docs/rules/quadlet.md §3). `text` may be empty; `if-yes` produces no argument for false. */
 type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' | 'if-yes'
 
 /** The values of a key, for the kinds that pass each value as the argument of the flag. */
-const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, (unit: Unit, key: string) => readonly string[]>> =
-  {
-    one: (unit, key) => (lastValue(unit, key) === '' ? [] : [lastValue(unit, key)]),
-    text: (unit, key) => (hasKey(unit, key) ? [lastValue(unit, key)] : []),
-    lines: (unit, key) => lines(unit.own, key).map(({ value }) => value),
-    words,
-    args,
-    pairs: keyValuePairs,
-  }
+const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, typeof wordValues>> = {
+  one: (unit, key) => (lastValue(unit, key) === '' ? [] : [lastValue(unit, key)]),
+  text: (unit, key) => (hasKey(unit, key) ? [lastValue(unit, key)] : []),
+  lines: (unit, key) => lines(unit.own, key).map(({ value }) => value),
+  words: wordValues,
+  args: argValues,
+  pairs: keyValuePairs,
+}
 
 /** `--security-opt label=type:` takes the value at its end, `--ip` as the next word. */
 function option(flag: string, value: string): readonly string[] {
@@ -37,12 +36,12 @@ function option(flag: string, value: string): readonly string[] {
 }
 
 /** Builds the row of one key. @param convert turns each value into the argument that podman gets */
-export const row = (
+export const mapKey = (
   kind: ValueKind,
   key: string,
   flag: string,
-  convert = (_unit: Unit, value: string) => value,
-): Row => ({
+  convert = (_unit: Quadlet, value: string) => value,
+): FlagMapping => ({
   keys: [key],
   words: (unit) => {
     if (kind === 'yes') return hasKey(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []
@@ -52,53 +51,53 @@ export const row = (
 })
 
 /** Builds several rows of one kind. `ShmSize` maps to `--shm-size`; `Timezone:--tz` names its flag explicitly. */
-export const rows = (kind: ValueKind, table: string): readonly Row[] =>
+export const mapKeys = (kind: ValueKind, table: string): readonly FlagMapping[] =>
   table.split(' ').map((entry) => {
     const [key = '', flag = `--${dashed(key)}`] = entry.split(':')
-    return row(kind, key, flag)
+    return mapKey(kind, key, flag)
   })
 
 const dashed = (key: string): string => key.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase()
 
-export const argumentsOf = (unit: Unit, table: readonly Row[]): readonly string[] =>
+export const argumentsOf = (unit: Quadlet, table: readonly FlagMapping[]): readonly string[] =>
   table.flatMap((one) => one.words(unit))
 
-type Definition = Omit<UnitType, 'keys'> & { readonly table: readonly Row[]; readonly further: string }
+type Definition = Omit<QuadletType, 'keys'> & { readonly table: readonly FlagMapping[]; readonly further: string }
 
 /** Defines a Quadlet file type. Its known keys are those of its table plus `further`. */
-export const unitType = ({ table, further, ...type }: Definition): UnitType => ({
+export const defineQuadletType = ({ table, further, ...type }: Definition): QuadletType => ({
   ...type,
   keys: new Set([...table.flatMap(({ keys }) => keys), ...further.split(' ')]),
 })
 
-export const logOptions: readonly Row[] = [...rows('text', 'LogDriver'), ...rows('words', 'LogOpt')]
+export const logOptions: readonly FlagMapping[] = [...mapKeys('text', 'LogDriver'), ...mapKeys('words', 'LogOpt')]
 
-export const podmanArgs: Row = { keys: ['PodmanArgs'], words: (unit) => args(unit, 'PodmanArgs') }
+export const podmanArgs: FlagMapping = { keys: ['PodmanArgs'], words: (unit) => argValues(unit, 'PodmanArgs') }
 
 const mappings = [
-  ...rows('one', 'UserNS:--userns'),
-  ...rows('words', 'UIDMap:--uidmap GIDMap:--gidmap'),
-  ...rows('one', 'SubUIDMap:--subuidname SubGIDMap:--subgidname'),
+  ...mapKeys('one', 'UserNS:--userns'),
+  ...mapKeys('words', 'UIDMap:--uidmap GIDMap:--gidmap'),
+  ...mapKeys('one', 'SubUIDMap:--subuidname SubGIDMap:--subgidname'),
 ]
 const remapKeys = ['RemapUsers', 'RemapUid', 'RemapGid', 'RemapUidSize']
 
 /** The user namespace arguments, from `UserNS=` and the maps or from the deprecated `Remap…=` keys. */
-export const userNamespace: Row = {
+export const userNamespace: FlagMapping = {
   keys: [...mappings.flatMap(({ keys }) => keys), ...remapKeys],
   words: (unit) => {
     const given = argumentsOf(unit, mappings)
     if (given.length === 0) return remapped(unit)
     const old = remapKeys.slice(0, 3).find((key) => hasKey(unit, key))
     if (old !== undefined)
-      refuse(unit, 'conflicting-keys', old, `${old}= cannot stand beside UserNS= and the maps`, `remove ${old}=`)
+      addError(unit, 'conflicting-keys', old, `${old}= cannot stand beside UserNS= and the maps`, `remove ${old}=`)
     return given
   },
 }
 
-function remapped(unit: Unit): readonly string[] {
+function remapped(unit: Quadlet): readonly string[] {
   const mode = lastValue(unit, 'RemapUsers')
-  const uids = words(unit, 'RemapUid')
-  const gids = words(unit, 'RemapGid')
+  const uids = wordValues(unit, 'RemapUid')
+  const gids = wordValues(unit, 'RemapGid')
   const size = lastValue(unit, 'RemapUidSize')
   const userns = (options: readonly string[]): readonly string[] => [
     '--userns',
@@ -108,7 +107,7 @@ function remapped(unit: Unit): readonly string[] {
     case '': {
       const alone = uids.length > 0 ? 'RemapUid' : gids.length > 0 ? 'RemapGid' : undefined
       if (alone !== undefined)
-        refuse(unit, 'missing-key', alone, `${alone}= needs RemapUsers=`, 'use UserNS=, UIDMap= and GIDMap=')
+        addError(unit, 'missing-key', alone, `${alone}= needs RemapUsers=`, 'use UserNS=, UIDMap= and GIDMap=')
       return []
     }
     case 'auto':
@@ -119,12 +118,12 @@ function remapped(unit: Unit): readonly string[] {
       ])
     case 'keep-id':
       for (const [key, { length }] of Object.entries({ RemapUid: uids, RemapGid: gids }))
-        if (length > 1) refuse(unit, 'bad-value', key, `RemapUsers=keep-id takes one ${key}=`, 'keep one of them')
+        if (length > 1) addError(unit, 'bad-value', key, `RemapUsers=keep-id takes one ${key}=`, 'keep one of them')
       return userns([...uids.map((uid) => `uid=${uid}`), ...gids.map((gid) => `gid=${gid}`)])
     case 'manual':
       if (unit.type.section !== 'Kube')
         return [...uids.flatMap((map) => ['--uidmap', map]), ...gids.flatMap((map) => ['--gidmap', map])]
   }
-  refuse(unit, 'bad-value', 'RemapUsers', `RemapUsers=${mode} is not understood here`, 'use UserNS= in place of it')
+  addError(unit, 'bad-value', 'RemapUsers', `RemapUsers=${mode} is not understood here`, 'use UserNS= in place of it')
   return []
 }

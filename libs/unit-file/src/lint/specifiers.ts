@@ -1,6 +1,6 @@
 /** A specifier and its position in a value. */
 
-export type PlacedSpecifier = {
+export type SpecifierMatch = {
   /** The character after the `%`. */
   readonly letter: string
   /** The offset of the `%`. */
@@ -8,8 +8,8 @@ export type PlacedSpecifier = {
 }
 
 /** The specifiers of a text, known or not; `%%` is not one, nor is a `%` before anything but a letter or digit. */
-export function placedSpecifiers(text: string): readonly PlacedSpecifier[] {
-  const found: PlacedSpecifier[] = []
+export function findSpecifiers(text: string): readonly SpecifierMatch[] {
+  const found: SpecifierMatch[] = []
   for (let at = text.indexOf('%'); at !== -1 && at + 1 < text.length; at = text.indexOf('%', at + 2)) {
     const letter = text.charAt(at + 1)
     if (/[A-Za-z0-9]/.test(letter)) found.push({ letter, from: at })
