@@ -77,11 +77,11 @@ export {
   goUnescapePath,
   pathRemark,
 } from './names/escape.ts'
-export { expandInstallSpecifiers, expandSpecifiers } from './names/specifiers.ts'
+export { expandSpecifiers } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
 export { byteLength, decodeBytes } from './syntax/byte-text.ts'
 export { type KnownOption, knownOption, knownOptions } from './syntax/known-options.ts'
-export { plainWords, splitWords } from './syntax/words.ts'
+export { splitWords } from './syntax/words.ts'
 export { findDropIns } from './systemd/drop-ins.ts'
 export type { UnitCondition, UnitEnvironmentFile } from './systemd/evaluate-unit.ts'
 export { mapUnitFiles } from './systemd/find-unit.ts'

@@ -238,18 +238,10 @@ function spaceLengthBefore(bytes: string, start: number, end: number): number {
  * Bytes of the non-ASCII white space that starts at `index`, or 0: U+0085, U+00A0, U+1680, U+2000–200A, U+2028,
  * U+2029, U+202F, U+205F, U+3000 (Go's `unicode.IsSpace`).
  */
-function wideSpaceLength(bytes: string, index: number): number {
-  const first = bytes.charCodeAt(index)
-  const second = bytes.charCodeAt(index + 1)
-  if (first === 0xc2) return second === 0x85 || second === 0xa0 ? 2 : 0
-  const third = bytes.charCodeAt(index + 2)
-  if (first === 0xe1) return second === 0x9a && third === 0x80 ? 3 : 0
-  if (first === 0xe3) return second === 0x80 && third === 0x80 ? 3 : 0
-  if (first !== 0xe2) return 0
-  if (second === 0x81) return third === 0x9f ? 3 : 0
-  if (second !== 0x80) return 0
-  return (third >= 0x80 && third <= 0x8a) || third === 0xa8 || third === 0xa9 || third === 0xaf ? 3 : 0
-}
+const wideSpaceLength = (bytes: string, index: number): number =>
+  wideSpace.exec(bytes.slice(index, index + 3))?.[0].length ?? 0
+
+const wideSpace = /^(?:\xc2[\x85\xa0]|\xe1\x9a\x80|\xe2\x80[\x80-\x8a\xa8\xa9\xaf]|\xe2\x81\x9f|\xe3\x80\x80)/
 
 /** Go's `utf8.FullRune` on the bytes between `at` and `filled`: an invalid sequence counts as full. */
 function isFullRune(bytes: string, at: number, filled: number): boolean {

@@ -131,9 +131,10 @@ function clashFindings(values: readonly Value[]): readonly RequirementsFinding[]
   const clash = findRequirementConflict(requirementsIn(values))
   const keys: readonly string[] = clash?.between.flatMap((key) => fleetKeys[key]) ?? []
   const option = values.findLast((value) => keys.includes(value.option.name))?.option
-  if (clash === undefined || option === undefined) return []
   const remedy = 'keep one of the two requirements: no machine can meet both'
-  return [{ kind: 'refused-combination', severity: 'error', option, message: clash.message, remedy }]
+  return clash && option
+    ? [{ kind: 'refused-combination', severity: 'error', option, message: clash.message, remedy }]
+    : []
 }
 
 /** The last `AtMostOne=` option, if its value is true. */

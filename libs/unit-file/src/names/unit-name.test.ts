@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  defaultSlice,
-  instanceName,
+  instantiate,
   isLoadableName,
   mangleUnitName,
+  parentSliceOf,
   parseUnitName,
-  templateName,
+  templateOf,
   type UnitNameParts,
 } from './unit-name.ts'
 
@@ -55,9 +55,9 @@ describe('parseUnitName', () => {
 
 describe('templates', () => {
   it('give instances, and instances give their template', () => {
-    expect(instanceName(parsed('web@.service'), '1')).toEqual({ ok: true, value: 'web@1.service' })
-    expect(templateName(parsed('web@1@2.service'))).toBe('web@.service')
-    expect(templateName(parsed('web.service'))).toBeUndefined()
+    expect(instantiate('web@.service', '1')).toBe('web@1.service')
+    expect(templateOf('web@1@2.service')).toBe('web@.service')
+    expect(templateOf('web.service')).toBeUndefined()
   })
 
   it.each([
@@ -65,9 +65,7 @@ describe('templates', () => {
     ['web@.service', '', 'empty'],
     ['web@.service', 'a/b', 'bad-character'],
     [`${'a'.repeat(246)}@.service`, '1', 'too-long'],
-  ])('refuse %s with instance %j: %s', (template, instance, kind) => {
-    expect(instanceName(parsed(template), instance)).toMatchObject({ ok: false, error: { kind } })
-  })
+  ])('refuse %s with instance %j: %s', (template, instance) => expect(instantiate(template, instance)).toBeUndefined())
 
   it.each([
     ['a@.service', false],
@@ -78,13 +76,12 @@ describe('templates', () => {
 })
 
 it.each([
-  ['a-b@1.service', 'system-a\\x2db.slice'],
-  ['a.service', 'system.slice'],
+  ['a.service', undefined],
   ['a-b-c.slice', 'a-b.slice'],
   ['a.slice', '-.slice'],
   ['-.slice', undefined],
   ['a--b.slice', undefined],
-])('%s lies in %s', (name, slice) => expect(defaultSlice(parsed(name))).toBe(slice))
+])('the parent slice of %s is %s', (name, slice) => expect(parentSliceOf(name)).toBe(slice))
 
 describe('mangleUnitName', () => {
   it.each([

@@ -3,7 +3,7 @@
 import { type Brand, err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteLength } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
-import { type EscapeError, escapeBytes, escapeName, escapePath, unescapePath } from './escape.ts'
+import { type EscapeError, escapeBytes, escapePath, unescapePath } from './escape.ts'
 import { hashedName, isHashedName } from './hashed-name.ts'
 import { simplifyPath } from './path-text.ts'
 
@@ -109,39 +109,11 @@ export function pathOfUnitName({ name, prefix }: UnitNameParts): Result<string, 
   return unescapePath(prefix)
 }
 
-/** The template of an instance or of a template itself: `a@.service` of `a@b.service`; absent for plain units. */
-export function templateName({ kind, prefix, type }: UnitNameParts): UnitName | undefined {
-  const template = `${prefix}@.${type}`
-  return kind !== 'plain' && isUnitName(template) ? template : undefined
-}
-
-/**
- * The template or instance with another instance: `a@.service` and `b` give `a@b.service`. Refused for plain units,
- * for an instance with characters that a name cannot hold, and where the name gets too long.
- *
- * @param instance escaped already, see `escapeName`
- */
-export function instanceName(
-  { kind, prefix, type, name }: UnitNameParts,
-  instance: string,
-): Result<UnitName, UnitNameError> {
-  if (kind === 'plain') {
-    return err({ kind: 'no-prefix', message: `“${name}” is not a template: it has no @ before its type` })
-  }
-  const full = `${prefix}@${instance}.${type}`
-  const error = unitNameError(full)
-  if (error !== undefined) return err(error)
-  if (instance === '' || !isUnitName(full)) return err({ kind: 'empty', message: `the instance of “${name}” is empty` })
-  return ok(full)
-}
-
-/** A unit's default slice, or a slice's parent. Undefined for the root slice and for invalid slice names. */
-export function defaultSlice(parts: UnitNameParts): string | undefined {
-  if (parts.type !== 'slice')
-    return parts.kind === 'instance' ? `system-${escapeName(parts.prefix)}.slice` : 'system.slice'
-  if (parts.stem === '-' || !isSliceName(parts)) return undefined
-  const dash = parts.stem.lastIndexOf('-')
-  return dash === -1 ? '-.slice' : `${parts.stem.slice(0, dash)}.slice`
+/** The slice that contains a slice. Undefined for the root slice and for any name that is not a valid slice. */
+export function parentSliceOf(name: string): string | undefined {
+  const parts = unitNameParts(name)
+  if (parts === undefined || parts.stem === '-' || !isSliceName(parts)) return undefined
+  return `${parts.stem.replace(/-?[^-]+$/, '') || '-'}.slice`
 }
 
 /** Whether a slice has no empty parts: neither a leading, a trailing nor a doubled dash. The root `-.slice` is one. */
@@ -202,10 +174,16 @@ function nameOfPath(path: string): string | undefined {
   return name.length > unitNameBytesMax ? hashedName(name) : name
 }
 
-/** Instantiates a template's name; undefined if `template` is not a template or the result is too long. */
+/**
+ * Instantiates a template: `a@.service` and `b` give `a@b.service`. Undefined if `template` is not a template, or if the
+ * result is not a valid instance name.
+ *
+ * @param instance already escaped, see `escapeName`
+ */
 export function instantiate(template: string, instance: string): UnitName | undefined {
   const parts = unitNameParts(template)
-  return parts?.kind === 'template' ? valueOr(instanceName(parts, instance), undefined) : undefined
+  if (parts?.kind !== 'template' || instance === '') return undefined
+  return unitNameParts(`${parts.prefix}@${instance}.${parts.type}`)?.name
 }
 
 /** Instantiates `template` with the instance of `name`. Returns it unchanged if it is no template or `name` no instance. */
@@ -215,5 +193,6 @@ export const withInstanceOf = (template: string, name: string): string =>
 /** The template of an instance's or a template's name. */
 export function templateOf(name: string): UnitName | undefined {
   const parts = unitNameParts(name)
-  return parts && templateName(parts)
+  if (parts === undefined || parts.kind === 'plain') return undefined
+  return unitNameParts(`${parts.prefix}@.${parts.type}`)?.name
 }

@@ -111,13 +111,7 @@ function levelsOf(name: string): readonly string[] {
 }
 
 /** The prefix up to and including its last dash. One trailing dash is skipped, and a leading dash does not count. */
-function cutPrefix(prefix: string): string | undefined {
-  const dash = prefix.lastIndexOf('-')
-  if (dash <= 0) return undefined
-  if (dash < prefix.length - 1) return prefix.slice(0, dash + 1)
-  const earlier = prefix.lastIndexOf('-', dash - 1)
-  return earlier <= 0 ? undefined : prefix.slice(0, earlier + 1)
-}
+const cutPrefix = (prefix: string): string | undefined => /^(.+-)[^-]*.$/.exec(prefix)?.[1]
 
 const backupSuffixes =
   /\.(rpmnew|rpmsave|rpmorig|dpkg-(old|new|tmp|dist|bak|backup|remove)|ucf-(new|old|dist)|swp|bak|old|new)$/

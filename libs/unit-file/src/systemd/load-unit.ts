@@ -2,9 +2,10 @@
  * Loads a unit from a file tree as systemd does: finds its main file, names, drop-ins and dependency symlinks, and
  * evaluates them. docs/rules/unit-files.md §5 (aliases), §7.
  */
+
 import { err, ok, type Result } from '@cluster/prelude'
 import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
-import { defaultSlice, isLoadableName, isSliceName, parseUnitName, type UnitNameError } from '../names/unit-name.ts'
+import { isLoadableName, parentSliceOf, parseUnitName, type UnitNameError, unitNameParts } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import { findDependencyLinks, findDropIns } from './drop-ins.ts'
@@ -94,6 +95,8 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
   const requires = findDependencyLinks(tree, searchPath, found, 'requires')
   // A dependency symlink to the unit itself is ignored.
   const others = (units: readonly string[]): readonly string[] => units.filter((name) => !found.names.includes(name))
+  // A slice requires its parent, unless that is the root.
+  const parent = parentSliceOf(found.id) ?? '-.slice'
   const evaluation = evaluateFiles({
     ...sources,
     linkMessages: [...wants.messages, ...requires.messages],
@@ -107,7 +110,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
     dropIns,
     ...dependenciesOf(files, evaluation, others(wants.units), [
       ...others(requires.units),
-      ...(evaluation.loadState === 'loaded' ? parentSlice(found.id) : []),
+      ...(evaluation.loadState === 'loaded' && parent !== '-.slice' ? [parent] : []),
     ]),
     messages: messagesOf(evaluation),
     evaluation,
@@ -161,12 +164,4 @@ function dependenciesOf(
     return [...new Set(names)].sort(compareBytes)
   }
   return { wants: merged('Wants', wantedByLink), requires: merged('Requires', requiredByLink) }
-}
-
-/** A slice requires the slice that it lies in, unless that is the root. */
-function parentSlice(id: string): readonly string[] {
-  const parts = parseUnitName(id)
-  if (!parts.ok || !isSliceName(parts.value)) return []
-  const parent = defaultSlice(parts.value)
-  return parent === undefined || parent === '-.slice' ? [] : [parent]
 }

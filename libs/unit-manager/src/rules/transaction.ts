@@ -4,18 +4,10 @@
  */
 import { err, ok, type Result } from '@cluster/prelude'
 
-/** The dependencies that a unit declares. They may name units that are not loaded. */
-export type UnitRelations = {
-  readonly wants: readonly string[]
-  /** `Requires=` and `BindsTo=`. */
-  readonly requires: readonly string[]
-  readonly requisite: readonly string[]
-  readonly bindsTo: readonly string[]
-  readonly partOf: readonly string[]
-  readonly conflicts: readonly string[]
-  readonly after: readonly string[]
-  readonly before: readonly string[]
-}
+/** The dependencies that a unit declares, which may name units that are not loaded. `requires` includes `BindsTo=`. */
+export type UnitRelations = Readonly<Record<Relation, readonly string[]>>
+
+type Relation = 'wants' | 'requires' | 'requisite' | 'bindsTo' | 'partOf' | 'conflicts' | 'after' | 'before'
 
 /** The relations of a unit without dependencies. */
 export const noRelations: UnitRelations = {
