@@ -1,4 +1,4 @@
-/** `npm run simulate`: lives of simulated clusters, each decided by its seed. */
+/** `npm run simulate`: runs of simulated clusters, each determined by its seed. */
 import { build, ensurePackages, handOver, runMain } from './prepare.mjs'
 
 await runMain(async () => {

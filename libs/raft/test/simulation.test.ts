@@ -1,4 +1,4 @@
-/** Whole clusters in bad weather: docs/rules/raft.md §15.2, in small. */
+/** Whole clusters under random faults: docs/rules/raft.md §15.2, in small. */
 import { expect, it } from 'vitest'
 import { Chaos } from './chaos.ts'
 
@@ -7,7 +7,7 @@ const seeds = Number(process.env['RAFT_SEEDS'] ?? 40)
 const [first, count] = process.env['RAFT_SEED'] === undefined ? [1, seeds] : [Number(process.env['RAFT_SEED']), 1]
 const steps = 5_000
 
-function live(seed: number): Chaos {
+function runSeed(seed: number): Chaos {
   const chaos = new Chaos(seed)
   for (let step = 1; step <= steps; step += 1) {
     chaos.step()
@@ -19,7 +19,7 @@ function live(seed: number): Chaos {
 it('keeps the safety properties under faults, and makes progress after them', () => {
   for (let seed = first; seed < first + count; seed += 1) {
     try {
-      const chaos = live(seed)
+      const chaos = runSeed(seed)
       chaos.recover()
       chaos.checkLogs()
     } catch (cause) {
@@ -29,7 +29,7 @@ it('keeps the safety properties under faults, and makes progress after them', ()
 })
 
 it('§1.1 the same seed does the same', () => {
-  const transcript = live(5).transcript
+  const transcript = runSeed(5).transcript
   expect(transcript.length).toBeGreaterThan(500)
-  expect(live(5).transcript).toEqual(transcript)
+  expect(runSeed(5).transcript).toEqual(transcript)
 })

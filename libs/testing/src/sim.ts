@@ -7,5 +7,9 @@ export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 
 // For simulations of other servers.
 
-export { broken, violatedInvariant } from './sim/violation.ts'
+export { CheckedRaft } from './sim/checked-raft.ts'
+export { Checker, type DurableState } from './sim/checker.ts'
+export type { Faults } from './sim/faults.ts'
+export { provokeReelection } from './sim/reelection.ts'
+export { describeViolation, violated } from './sim/violation.ts'
 export { faultPhaseMs, recoveryMs, World } from './sim/world.ts'

@@ -15,7 +15,7 @@ export function plant(source: string, { name, file, find, replace }: PlantedBug)
 /** @param root of the repository: the sources are built as they are now */
 export async function bundleSimulation(root: string, bug: PlantedBug | undefined): Promise<string> {
   const { outputFiles } = await build({
-    entryPoints: [join(root, 'tools/simulate/src/live-seeds.ts')],
+    entryPoints: [join(root, 'tools/simulate/src/seed-worker.ts')],
     bundle: true,
     write: false,
     platform: 'node',

@@ -1,19 +1,20 @@
 /** `npm run simulate`: runs simulated clusters on all cores, until one violates an invariant. */
+import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { nearestWord } from '@cluster/prelude'
 import { bundleSimulation } from './bundle.ts'
-import type { RangeResult } from './live-seeds.ts'
 import { type PlantedBug, plantedBugs } from './planted-bugs.ts'
 import { runSeeds, type SeedsRun } from './run-seeds.ts'
+import type { RangeResult } from './seed-worker.ts'
 
-const usage = `usage: npm run simulate -- [--seeds N | --minutes M] [--from S] [--plant BUG | --plant all]
+const usage = `usage: npm run simulate -- [--seeds N | --minutes M] [--from S] [--workers W] [--plant BUG,… | --plant all]
        npm run simulate -- --seed S [--seeds N] [--plant BUG]
        npm run simulate -- --list
 
-Each seed is 30 s in the life of a cluster, with everything that can go wrong. Stops at the first seed that breaks a
-promise, shows what happened, and ends with 1. With --plant a classic bug is in the code: then finding it is success.
---plant all tries one bug after the other, and shows the first seed that finds each.`
+Each seed is one run of a cluster under random faults, in virtual time. Stops at the first seed that violates an
+invariant, prints its transcript, and exits with 1. --plant puts a known bug into the code: then finding it is success.
+With several bugs, or all, they are tried one after the other, and the first seed that finds each is printed.`
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
@@ -25,6 +26,7 @@ const { values } = parseArgs({
     minutes: { type: 'string' },
     from: { type: 'string', default: '1' },
     seed: { type: 'string' },
+    workers: { type: 'string', default: String(availableParallelism()) },
     plant: { type: 'string' },
     list: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
@@ -34,20 +36,22 @@ const numbers = [
   values.seeds ?? (values.seed === undefined ? '2000' : '1'),
   values.minutes ?? '1',
   values.seed ?? values.from,
+  values.workers,
 ].map(Number)
-const bug = plantedBugs.find(({ name }) => name === values.plant)
+const names = plantedBugs.map(({ name }) => name)
+const wanted = values.plant === 'all' ? names : (values.plant?.split(',') ?? [])
+const unknown = wanted.find((name) => !names.includes(name))
+const bugs = plantedBugs.filter(({ name }) => wanted.includes(name))
+const [bug] = bugs
 
 if (values.help) print(usage)
 else if (values.list) for (const { name, about } of plantedBugs) print(`${name.padEnd(24)} ${about}`)
-else if (numbers.some((number) => !(number > 0))) refuse('--seeds, --minutes, --from and --seed need a number above 0')
-else if (values.plant === 'all') process.exitCode = await findAll()
-else if (values.plant !== undefined && bug === undefined) {
-  const near = nearestWord(
-    values.plant,
-    plantedBugs.map(({ name }) => name),
-  )
-  refuse(`there is no bug ${values.plant}${near === undefined ? '' : `, but there is ${near}`}`)
-} else process.exitCode = await findOne()
+else if (numbers.some((number) => !(number > 0)))
+  refuse('--seeds, --minutes, --from, --seed and --workers need a number above 0')
+else if (unknown !== undefined) {
+  const near = nearestWord(unknown, names)
+  refuse(`there is no bug ${unknown}${near === undefined ? '' : `, but there is ${near}`}`)
+} else process.exitCode = bugs.length > 1 ? await findAll() : await findOne()
 
 function refuse(why: string): void {
   process.stderr.write(`${why}\n\n${usage}\n`)
@@ -58,7 +62,7 @@ async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readon
   // Both src/main.ts and dist/simulate.js are three folders below the root.
   const root = fileURLToPath(new URL('../../../', import.meta.url))
   const simulation = await bundleSimulation(root, planted)
-  const [seeds = 0, minutes = 0, from = 1] = numbers
+  const [seeds = 0, minutes = 0, from = 1, workerCount = 1] = numbers
   const startMs = performance.now()
   const secondsSince = (): number => (performance.now() - startMs) / 1000
   let toldAt = 0
@@ -66,32 +70,33 @@ async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readon
   const found = await runSeeds(simulation, {
     first: from,
     count,
+    workerCount,
     isTimeUp: () => values.minutes !== undefined && secondsSince() >= minutes * 60,
-    onProgress: (livedSoFar) => {
+    onProgress: (done) => {
       if (secondsSince() - toldAt < 10) return
       toldAt = secondsSince()
-      process.stderr.write(`${livedSoFar} seeds, ${Math.round((livedSoFar / toldAt) * 60)} a minute\n`)
+      process.stderr.write(`${done} seeds, ${Math.round((done / toldAt) * 60)} a minute\n`)
     },
   })
   return { ...found, seconds: secondsSince() }
 }
 
 async function findOne(): Promise<number> {
-  const { lived, entries, broken, seconds } = await run(bug)
-  if (broken !== undefined) show(broken)
+  const { seeds, entries, failed, seconds } = await run(bug)
+  if (failed !== undefined) show(failed)
   else
     print(
-      `${lived} seeds, ${entries} entries, no promise broken, in ${seconds.toFixed(0)} s: ${Math.round((lived / seconds) * 60)} seeds a minute`,
+      `${seeds} seeds, ${entries} entries, no invariant violated, in ${seconds.toFixed(0)} s: ${Math.round((seeds / seconds) * 60)} seeds a minute`,
     )
-  return (broken === undefined) === (bug === undefined) ? 0 : 1
+  return (failed === undefined) === (bug === undefined) ? 0 : 1
 }
 
 async function findAll(): Promise<number> {
   let missed = 0
-  for (const planted of plantedBugs) {
-    const { lived, broken } = await run(planted)
-    if (broken === undefined) missed += 1
-    const found = broken === undefined ? `not found in ${lived} seeds` : `${broken.seed}: ${broken.outcome.broken}`
+  for (const planted of bugs) {
+    const { seeds, failed } = await run(planted)
+    if (failed === undefined) missed += 1
+    const found = failed === undefined ? `not found in ${seeds} seeds` : `${failed.seed}: ${failed.outcome.violation}`
     print(`${planted.name.padEnd(24)} ${found}`)
   }
   return missed === 0 ? 0 : 1
@@ -100,11 +105,11 @@ async function findAll(): Promise<number> {
 /** How many messages before the end are shown. */
 const messagesShown = 40
 
-function show({ seed, outcome }: NonNullable<RangeResult['broken']>): void {
-  const { transcript, broken, atMs } = outcome
+function show({ seed, outcome }: NonNullable<RangeResult['failed']>): void {
+  const { transcript, violation, atMs } = outcome
   const isMessage = (line: string): boolean => line.includes(' → ')
   const lastMessages = new Set(transcript.filter(isMessage).slice(-messagesShown))
   for (const line of transcript) if (!isMessage(line) || lastMessages.has(line)) print(line)
-  print(`\nseed ${seed}, after ${(atMs / 1000).toFixed(3)} s: ${broken}`)
+  print(`\nseed ${seed}, after ${(atMs / 1000).toFixed(3)} s: ${violation}`)
   print(`again: npm run simulate -- --seed ${seed}${bug === undefined ? '' : ` --plant ${bug.name}`}`)
 }

@@ -1,11 +1,11 @@
 /**
- * Classic bugs, as changes to the source text. Most were found in real systems: docs/rules/raft.md §14. Each must be noticed
- * by the simulation; one that is not shows what it fails to look at.
+ * Known bugs, as changes to the source text. Many were found in real systems: docs/rules/raft.md §14. The simulation must
+ * find each within 500 seeds. One that it misses points to a missing invariant or fault.
  */
 
 export type PlantedBug = {
   readonly name: string
-  /** What somebody got wrong. */
+  /** The mistake. */
   readonly about: string
   /** From the root of the repository. */
   readonly file: string
@@ -20,12 +20,17 @@ const log = 'libs/raft/src/raft-log.ts'
 const members = 'libs/raft/src/members.ts'
 const server = 'libs/testing/src/sim/server.ts'
 const disk = 'libs/testing/src/sim/disk.ts'
+const progress = 'libs/raft/src/progress.ts'
+const handshake = 'libs/replica/src/transport/handshake.ts'
+const forwarding = 'libs/replica/src/consensus/forwarding.ts'
+const driver = 'libs/replica/src/consensus/raft-driver.ts'
+const force = 'libs/replica/src/apply/force-new-cluster.ts'
 const replica = 'libs/replica/src/apply/replica-loop.ts'
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'no-flush',
-    about: 'votes and acknowledgements leave before the disk has what they promise',
+    about: 'votes and acknowledgements leave before they are durable',
     file: server,
     find: 'for (const message of ready.sendNow) this.#send(message)',
     replace: 'for (const message of [...ready.sendNow, ...ready.sendAfterSync]) this.#send(message)',
@@ -39,7 +44,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'two-votes',
-    about: 'a member votes for everybody who asks',
+    about: 'a member votes for every candidate',
     file: raft,
     find: 'return this.#votedFor === candidate || (this.#votedFor === undefined && this.#role.leader === undefined)',
     replace: 'return candidate !== undefined',
@@ -123,8 +128,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'commit: Math.min(match + 1000, this.#log.committed),',
   },
   {
-    name: 'late-word-believed',
-    about: 'a late word from the disk is taken for entries that replaced the written ones',
+    name: 'late-flush-counted',
+    about: 'a late flush is counted for entries that replaced the written ones',
     file: log,
     find: 'for (const write of this.#writes) write.upTo = Math.min(write.upTo, start - 1)',
     replace: '',
@@ -133,8 +138,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'tail-stays',
     about: 'the disk appends behind entries that were replaced',
     file: disk,
-    find: 'if (kept !== -1) this.entries.length = kept',
-    replace: 'if (kept !== -1) this.entries.splice(kept, entries.length)',
+    find: 'this.entries.length = kept',
+    replace: 'this.entries.splice(kept, entries.length)',
   },
   {
     name: 'unproved-read',
@@ -195,7 +200,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'founders-unknown',
-    about: 'who joins reads the log from its beginning, and takes itself for the whole cluster',
+    about: 'a joining member reads the log from its beginning, and takes itself for the whole cluster',
     file: 'libs/raft/src/snapshot.ts',
     find: '  index: 1,\n  term: 1,',
     replace: '  index: 0,\n  term: 0,',
@@ -230,7 +235,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'clock-goes-back',
-    about: 'a late message sets the time back, and what is written then ends early',
+    about: 'a late message sets the time back, and keys that are written then expire early',
     file: 'libs/replica/src/cluster-time.ts',
     find: 'timeMs + withinMs',
     replace: 'timeMs',
@@ -245,14 +250,14 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'passed-too-early',
     about: 'writes are passed to a new leader before it is known which ones the old one committed',
-    file: 'libs/replica/src/consensus/forwarding.ts',
+    file: forwarding,
     find: 'if (leader === undefined || term !== this.#settledTerm) return',
     replace: 'if (leader === undefined) return',
   },
   {
     name: 'failed-write-forwarded',
     about: 'a write is forwarded to the leader after its client was told of a timeout',
-    file: 'libs/replica/src/consensus/forwarding.ts',
+    file: forwarding,
     find: 'if (this.#pending.count > 0) this.#dropFailed()',
     replace: '',
   },
@@ -427,20 +432,20 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'never-promoted',
     about: 'a new member never gets its vote',
-    file: 'libs/replica/src/consensus/raft-driver.ts',
+    file: driver,
     find: 'this.#membership.promoteLearner(this.#commits.appliedIndex)',
     replace: '',
   },
   {
     name: 'expired-locally',
-    about: 'a member ends keys by itself, and not through the log',
+    about: 'a member expires keys by itself, and not through the log',
     file: replica,
     find: 'this.#submit(deadlines.commandAt(timeMs), settled)',
     replace: 'settled(options.machine.apply(deadlines.commandAt(timeMs), { timeMs }))',
   },
   {
     name: 'never-expired',
-    about: 'nobody ends keys whose time is over',
+    about: 'keys never expire',
     file: 'libs/kv-server/src/replica/store-machine.ts',
     find: '() => store.nextDeadlineMs',
     replace: '() => undefined',
@@ -451,5 +456,190 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'libs/kv-store/src/v2/store.ts',
     find: 'this.#hub.endAll()',
     replace: '',
+  },
+  {
+    name: 'match-survives-term',
+    about: 'a re-elected leader keeps the match indexes of its earlier term',
+    file: progress,
+    find: '    this.match = 0\n',
+    replace: '',
+  },
+  {
+    name: 'round-survives-term',
+    about: 'a re-elected leader counts the heartbeat rounds of its earlier term',
+    file: progress,
+    find: '    this.round = 0\n',
+    replace: '',
+  },
+  {
+    name: 'stale-ack-counts',
+    about: 'a leader counts an acknowledgement of an earlier term',
+    file: raft,
+    find: "else if (type === 'pre-vote') this.#noteVote(message)",
+    replace:
+      "else if (type === 'pre-vote') this.#noteVote(message)\n    else if (type === 'append-accepted' && message.index <= this.#log.lastIndex) this.#leadership?.noteAccepted(message)",
+  },
+  {
+    name: 'stale-heartbeat-counts',
+    about: 'a leader counts a heartbeat reply of an earlier term',
+    file: raft,
+    find: "else if (type === 'pre-vote') this.#noteVote(message)",
+    replace:
+      "else if (type === 'pre-vote') this.#noteVote(message)\n    else if (type === 'heartbeat-reply') this.#leadership?.noteHeartbeatReply(message)",
+  },
+  {
+    name: 'snapshot-counts-early',
+    about: 'a leader counts a snapshot as stored when its transfer ends',
+    file: leadership,
+    find: '    peer.probeFrom(peer.snapshotIndex + 1)\n',
+    replace: '    peer.match = peer.snapshotIndex\n    peer.probeFrom(peer.snapshotIndex + 1)\n',
+  },
+  {
+    name: 'snapshot-keeps-old-tail',
+    about: "a start keeps old entries behind a leader's snapshot, although their terms differ at its index",
+    file: 'libs/wal/src/open-log.ts',
+    find: 'state.terms.matchesSnapshot(snapshot ?? { index: 0, term: 0 })',
+    replace: 'state.positions.length > 0',
+  },
+  {
+    name: 'snapshot-not-adopted',
+    about: "a start does not record a leader's snapshot that its log has missed",
+    file: 'libs/wal/src/open-log.ts',
+    find: 'log.adopt(snapshot)',
+    replace: 'void 0',
+  },
+  {
+    name: 'snapshot-term-unchecked',
+    about: 'a follower takes a snapshot for known if its log has any entry at that index',
+    file: raft,
+    find: 'if (log.termAt(index) === term) {',
+    replace: 'if (log.termAt(index) !== undefined) {',
+  },
+  {
+    name: 'change-commit-unwritten',
+    about: 'the commit of a membership change is not stored, so a start has the old members',
+    file: 'libs/replica/src/consensus/log-writer.ts',
+    find: 'if (this.#written === this.#latest) return',
+    replace: 'if (this.#written.term === this.#latest.term && this.#written.votedFor === this.#latest.votedFor) return',
+  },
+  {
+    name: 'cluster-id-unchecked',
+    about: 'the handshake accepts a member of another cluster',
+    file: handshake,
+    find: "if (headers['x-cluster'] !== clusterId) {",
+    replace: "if (headers['x-cluster'] === undefined) {",
+  },
+  {
+    name: 'incarnation-unchecked',
+    about: 'the handshake ignores the incarnation of the cluster',
+    file: handshake,
+    find: "typeof theirs !== 'string' ||",
+    replace: "typeof theirs !== 'string' || theirs !== '' ||",
+  },
+  {
+    name: 'log-incarnation-unchecked',
+    about: 'a member that returns with another log is accepted',
+    file: 'libs/replica/src/transport/peer-logs.ts',
+    find: 'return known !== undefined && known.origin',
+    replace: 'return known !== undefined && known.incarnation === claimed.incarnation && known.origin',
+  },
+  {
+    name: 'old-copy-accepted',
+    about: 'a member that returns with an old copy of its log is accepted',
+    file: 'libs/replica/src/transport/peer-logs.ts',
+    find: ' || log.index < earlier.index',
+    replace: '',
+  },
+  {
+    name: 'any-410-believed',
+    about: 'a member exits when any server answers 410',
+    file: handshake,
+    find: ' && head === expected.reason',
+    replace: '',
+  },
+  {
+    name: 'one-claim-suffices',
+    about: 'a healthy majority exits when one forced member refuses it',
+    file: 'libs/replica/src/consensus/exclusion-claims.ts',
+    find: 'return !isInWorkingCluster ||',
+    replace: 'return true ||',
+  },
+  {
+    name: 'swapped-disk-starts',
+    about: "a member starts with another member's data directory",
+    file: 'libs/replica/src/apply/identity.ts',
+    find: 'if (intended === undefined ||',
+    replace: 'if (true ||',
+  },
+  {
+    name: 'force-unprobed',
+    about: 'a new cluster is forced although the old one works',
+    file: 'libs/replica/src/transport/probe-cluster.ts',
+    find: 'if (!hasLeader && !hasQuorum) return',
+    replace: 'return',
+  },
+  {
+    name: 'force-acts-twice',
+    about: 'a flag that is left on forces a new cluster at every start',
+    file: force,
+    find: 'if (forceMarker?.isSet()) {',
+    replace: 'if (false) {',
+  },
+  {
+    name: 'force-drops-tail',
+    about: 'a forced new cluster lists its members before the tail of the log is applied',
+    file: force,
+    find: "  await request({ type: 'commit-tail' })\n",
+    replace: '',
+  },
+  {
+    name: 'removal-unguarded',
+    about: 'a removal that costs the majority is accepted',
+    file: 'libs/replica/src/membership-rules.ts',
+    find: '2 * down.length < remaining.length',
+    replace: '2 * down.length <= remaining.length',
+  },
+  {
+    name: 'url-added-twice',
+    about: 'the leader does not check whether a peer URL is in use',
+    file: 'libs/replica/src/consensus/membership.ts',
+    find: ' && findUrlOwner(requested, listed) === undefined',
+    replace: '',
+  },
+  {
+    name: 'deadline-unchecked',
+    about: 'a leader appends a forwarded write that is past its deadline',
+    file: forwarding,
+    find: 'proposalTimeOf(data) >= cutoffMs && ',
+    replace: '',
+  },
+  {
+    name: 'old-term-proposals',
+    about: 'a re-elected leader accepts writes that were forwarded in its earlier term',
+    file: forwarding,
+    find: ' || raft.role.term !== message.term',
+    replace: '',
+  },
+  {
+    name: 'read-index-too-low',
+    about: "a follower serves a read at its own commit index, not at the leader's",
+    file: raft,
+    find: "this.#forwardedReads.take(read)) this.#outbox.reads.push({ kind: 'confirmed', read, index })",
+    replace:
+      "this.#forwardedReads.take(read)) this.#outbox.reads.push({ kind: 'confirmed', read, index: Math.min(index, this.#log.committed) })",
+  },
+  {
+    name: 'leader-clock-wins',
+    about: "a cold start takes the time from the leader's clock alone",
+    file: 'libs/replica/src/apply/time-exchange.ts',
+    find: 'monotonicMs + majority.readingMs',
+    replace: 'clock.nowMs()',
+  },
+  {
+    name: 'latest-clock-wins',
+    about: 'a cold start takes the latest clock of a majority',
+    file: 'libs/replica/src/majority-clock.ts',
+    find: 'ascending.at(-quorum)',
+    replace: 'ascending.length < quorum ? undefined : ascending.at(-1)',
   },
 ]

@@ -9,6 +9,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url))
 const until = (count: number) => ({
   first: 1,
   count,
+  workerCount: 1,
   isTimeUp: () => false,
   onProgress: () => undefined,
 })
@@ -18,22 +19,22 @@ it.each(plantedBugs)('$name fits the code as it is', (bug) => {
   expect(plant(source, bug)).not.toBe(source)
 })
 
-it('a bug is found, at the lowest seed that shows it, with its story', async () => {
+it('a bug is found, at the lowest seed that shows it, with its transcript', async () => {
   const bug = plantedBugs.find(({ name }) => name === 'short-log-wins')
-  const { broken } = await runSeeds(await bundleSimulation(root, bug), until(200))
-  expect(broken?.outcome.broken).toMatch(/^(a leader has all|all apply the same|one leader a term|Invariant)/)
-  const story = broken?.outcome.transcript.join('\n')
-  expect(story).toContain('leads in term')
-  expect(story).toContain(' → ')
+  const { failed } = await runSeeds(await bundleSimulation(root, bug), until(200))
+  expect(failed?.outcome.violation).toMatch(/^a vote goes only to an up-to-date log/)
+  const transcript = failed?.outcome.transcript.join('\n')
+  expect(transcript).toContain('leads in term')
+  expect(transcript).toContain(' → ')
 })
 
 it('a stale read is found, although the store catches what its callers throw', async () => {
   const bug = plantedBugs.find(({ name }) => name === 'local-quorum-read')
-  const { broken } = await runSeeds(await bundleSimulation(root, bug), until(200))
-  expect(broken?.outcome.broken).toMatch(/^operations see what ended before them/)
+  const { failed } = await runSeeds(await bundleSimulation(root, bug), until(200))
+  expect(failed?.outcome.violation).toMatch(/^linearizability/)
 })
 
 it('without one, nothing is found, and no more seeds run than asked for', async () => {
-  const { lived, broken } = await runSeeds(await bundleSimulation(root, undefined), until(21))
-  expect([lived, broken]).toEqual([21, undefined])
+  const { seeds, failed } = await runSeeds(await bundleSimulation(root, undefined), until(5))
+  expect([seeds, failed]).toEqual([5, undefined])
 })

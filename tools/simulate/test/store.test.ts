@@ -1,26 +1,66 @@
 import { expect, it } from 'vitest'
-import { simulateStore } from '../src/store/simulate-store.ts'
+import type { ScenarioName } from '../src/store/scenarios.ts'
+import { type StoreSimOptions, simulateStore } from '../src/store/simulate-store.ts'
 
-it('eight lives of the store keep every promise', async () => {
-  for (let seed = 1; seed <= 8; seed += 1) expect([seed, (await simulateStore(seed)).broken]).toEqual([seed, undefined])
-}, 300_000)
+const timeout = 300_000
+const seedsMax = 60
 
-it.each([
-  [2164, 'a key expires while all watchers are at removed members'],
-  [3684, 'the same, in a store that is often idle'],
-  [7384, 'the same, and the key is written again after the storm'],
-  [9124, 'the same, and the key is written again in the storm'],
-  [8044, 'a disk refuses a part of the snapshot that its member needs'],
-  [8092, 'a member writes the same snapshot that it is being sent'],
-  [13976, 'a flush fails at the end of a used segment, and the member starts again'],
-  [7672, 'a leader is told to stop while it sends a snapshot'],
-  [9984, 'a member stands still while it starts, and reads its first time late'],
-])('seed %i keeps every promise: %s', { timeout: 300_000 }, async (seed) => {
-  expect((await simulateStore(seed)).broken).toBeUndefined()
+/**
+ * Runs seeds until each situation has occurred, and expects no violation. A pinned seed would stop reaching its situation
+ * with any change of the code.
+ */
+async function reach(situations: readonly string[], options: StoreSimOptions): Promise<void> {
+  const missing = new Set(situations)
+  for (let seed = 1; seed <= seedsMax && missing.size > 0; seed += 1) {
+    const { violation, reached } = await simulateStore(seed, options)
+    expect([seed, violation]).toEqual([seed, undefined])
+    for (const situation of reached) missing.delete(situation)
+  }
+  expect([...missing]).toEqual([])
+}
+
+it.each<[string, ScenarioName, string]>([
+  ['a member with an empty disk is refused', 'emptied-disk', 'a member exits with kv-server/lost-log'],
+  ['the first member of a grown cluster is refused', 'emptied-first-member', 'a handshake is refused with 412'],
+  ['a cluster that is founded twice keeps its histories apart', 'double-founding', 'a handshake is refused with 412'],
+  ['members with swapped disks do not start', 'swapped-disks', 'a member exits with kv-server/other-member'],
+  ['a member with an old copy of its disk is refused', 'old-copy', 'a member exits with kv-server/lost-log'],
+  ['a restored backup grows into a cluster', 'restore', 'the members API answers a POST with 201'],
+  ['a force flag that is left on acts once', 'force-after-loss', 'a member restarts with the flag left on'],
+  ['a member of a working cluster is not forced', 'force-by-mistake', 'a member exits with replica/cluster-alive'],
+  ['one wrong clock does not set the time', 'wrong-clock', 'all members start with a wrong clock among them'],
+  ['a removal that costs the majority is refused', 'unsafe-removal', 'the members API answers a DELETE with 409'],
+])('%s', { timeout }, (_, scenario, situation) => reach([situation], { scenario }))
+
+it('a member survives crashes and disk faults around snapshots and membership changes', { timeout }, () =>
+  reach(
+    [
+      'a member crashes right after a membership change',
+      "a member starts with a leader's snapshot that its log has not recorded",
+      'the snapshot of the leader cannot be stored',
+      'a leader stops while it sends a snapshot',
+      'a member is paused while it starts',
+      'a sync fails',
+    ],
+    {
+      scenario: 'membership-changes',
+      faults: {
+        founders: 3,
+        snapshotEvery: 8,
+        entriesKept: 0,
+        tornWrites: 0.7,
+        crashEveryMs: 4_000,
+        changeEveryMs: 3_000,
+        pauseEveryMs: 4_000,
+        transferEveryMs: 500,
+      },
+    },
+  ),
+)
+
+it('the same seed gives the same run, message by message', { timeout }, async () => {
+  const options = { isDetailed: true, scenario: 'force-after-loss', faults: { founders: 5 } } as const
+  const run = await simulateStore(1, options)
+  expect(run.transcript.length).toBeGreaterThan(1_000)
+  expect(await simulateStore(1, options)).toEqual(run)
 })
-
-it('the same seed lives the same life, message by message', async () => {
-  const life = await simulateStore(1, { isDetailed: true })
-  expect(life.transcript.length).toBeGreaterThan(1_000)
-  expect(await simulateStore(1, { isDetailed: true })).toEqual(life)
-}, 300_000)

@@ -1,57 +1,87 @@
 /**
- * The invariant checker. It sees every event and every disk of a run, independently of Raft's own state, and ends the
- * run at the first violation.
+ * The cluster-wide invariants of Raft. The checker sees every member's log, commit index and disk, keeps its own record
+ * of them, and ends the run at the first violation. checked-raft.ts reports to it.
  */
-import type { Configuration, Entry, Message, Raft } from '@cluster/raft'
-import type { Disk } from './disk.ts'
-import { broken } from './violation.ts'
+import {
+  type Configuration,
+  changeConfiguration,
+  decodeChange,
+  type Entry,
+  type HardState,
+  type Message,
+  type Raft,
+  type RaftStatus,
+} from '@cluster/raft'
+import { violated } from './violation.ts'
 
-type InForce = { readonly index: number; readonly configuration: Configuration; readonly text: string }
+/** The part of a member's state that would survive a power cut. */
+export type DurableState = {
+  readonly hardState: HardState | undefined
+  readonly lastIndex: number
+  /** The term of the hard state or of the last entry, whichever is later. */
+  readonly term: number
+  /** Whether the entry is in the log or in the snapshot. */
+  readonly holds: (index: number, term: number | undefined) => boolean
+}
+
+type KnownEntry = { readonly entry: Entry; readonly previousTerm: number | undefined }
+
+const keyOf = (index: number, term: number): number => index * 4096 + term
 
 export class Checker {
-  readonly #disks = new Map<string, Disk>()
-  /** The candidate that received each vote, keyed by `voter term`. */
-  readonly #votes = new Map<string, string>()
+  readonly #disks = new Map<string, DurableState>()
+  /** For each member, the candidate that got its vote in each term. */
+  readonly #votes = new Map<string, Map<number, string>>()
   readonly #leaders = new Map<number, string>()
+  /** Every entry that a leader has appended, by index and term. */
+  readonly #entries = new Map<number, KnownEntry>()
   /** The term of each committed entry. */
   readonly #committed: (number | undefined)[] = []
   /** For each committed entry, the term of the leader that committed it. */
   readonly #committedIn: (number | undefined)[] = []
-  /** The content of each entry that any member has applied. */
-  readonly #applied: string[] = []
-  readonly #configurations: InForce[] = []
-  /** The number of commands known to have taken effect. Every later operation must see at least these. */
-  #doneThrough = 0
+  /** The configurations that follow from the committed entries. */
+  readonly #configurations: { readonly index: number; readonly configuration: Configuration }[] = []
+  /** The log of the first member to start. Its entries were not appended by a leader that this checker has seen. */
+  #initialLastIndex = 0
 
-  get entries(): number {
-    return this.#applied.length
-  }
-
+  /** The number of terms that had a leader. */
   get terms(): number {
     return this.#leaders.size
   }
 
-  /** The latest entry that is committed. */
   get committedIndex(): number {
     return this.#committed.length - 1
   }
 
-  /** The number of commands that an operation starting now must see. */
-  get doneThrough(): number {
-    return this.#doneThrough
+  /** The latest committed configuration, and the index of its entry. */
+  get latest(): { readonly index: number; readonly configuration: Configuration } | undefined {
+    return this.#configurations.at(-1)
   }
 
-  /** The latest configuration that any member has applied. */
-  get configuration(): Configuration | undefined {
-    return this.#configurations.at(-1)?.configuration
+  configurationAt(index: number): Configuration | undefined {
+    return this.#configurations.findLast((since) => since.index <= index)?.configuration
   }
 
-  watch(id: string, disk: Disk): void {
+  diskOf(id: string): DurableState | undefined {
+    return this.#disks.get(id)
+  }
+
+  watch(id: string, disk: DurableState): void {
     this.#disks.set(id, disk)
   }
 
-  // Durability: state that must be on disk before a message is sent.
+  /** Checks the log that a member has recovered. The first member with a configuration defines the initial state. */
+  started(raft: Raft, entries: readonly Entry[]): void {
+    const { applied, lastIndex, configuration } = raft.status
+    if (this.#configurations.length === 0 && configuration.voters.length > 0) {
+      this.#configurations.push({ index: applied, configuration })
+      this.#committed[applied] = raft.termAt(applied)
+      this.#initialLastIndex = lastIndex
+    }
+    for (const entry of entries) if (raft.termAt(entry.index) === entry.term) this.#checkEntry(raft, entry)
+  }
 
+  /** Checks that a vote or an acknowledgement is durable when it is sent. */
   sent(message: Message): void {
     const { type, from, to } = message
     if (type === 'request-vote') this.#voted(from, from, message.term)
@@ -59,138 +89,128 @@ export class Checker {
     else if (type === 'append-accepted') {
       const disk = this.#disks.get(from)
       // A member that has moved to a later term may have overwritten the entry since.
-      const isCurrent = (disk?.hardState?.term ?? 0) <= message.term
-      if (isCurrent && (disk?.lastIndex ?? 0) < message.index) {
-        broken('what is acknowledged is on the disk', `${from} acknowledges entry ${message.index} to ${to}`)
-      }
+      if ((disk?.term ?? 0) <= message.term && Math.max(1, disk?.lastIndex ?? 0) < message.index)
+        violated('an acknowledged entry is durable', `${from} acknowledges entry ${message.index} to ${to}`)
     }
   }
 
   #voted(voter: string, candidate: string, term: number): void {
-    const key = `${voter} ${term}`
-    const known = this.#votes.get(key) ?? candidate
-    if (known !== candidate) {
-      broken('a member votes once a term', `${voter} votes for ${known} and ${candidate} in term ${term}`)
-    }
-    this.#votes.set(key, candidate)
+    const votes = this.#votes.get(voter) ?? new Map<number, string>()
+    const known = votes.get(term) ?? candidate
+    if (known !== candidate)
+      violated('one vote per term', `${voter} votes for ${known} and ${candidate} in term ${term}`)
+    this.#votes.set(voter, votes.set(term, candidate))
     const stored = this.#disks.get(voter)?.hardState
     const isStored = stored !== undefined && (stored.term > term || (stored.term === term && stored.votedFor === known))
-    if (!isStored) broken('a vote is on the disk before it is given', `${voter} votes for ${known} in term ${term}`)
+    if (!isStored) violated('a vote is durable before it is sent', `${voter} votes for ${known} in term ${term}`)
   }
 
-  // Leaders
-
-  elected(id: string, raft: Raft): void {
-    const { role, applied, commit, firstIndex } = raft.status
-    const { term } = role
+  elected(raft: Raft, { role: { term }, applied, commit, firstIndex }: RaftStatus): void {
+    const { id } = raft
     const known = this.#leaders.get(term) ?? id
-    if (known !== id) broken('one leader a term', `${known} and ${id} lead in term ${term}`)
+    if (known !== id) violated('one leader per term', `${known} and ${id} lead in term ${term}`)
     this.#leaders.set(term, id)
-    const members = this.#configurationAt(applied)
-    if (members !== this.#configurationAt(commit)) {
-      broken('a leader knows who may vote', `${id} leads in term ${term}, and missed a membership change`)
-    }
-    const supports = (voter: string): boolean => voter === id || this.#votes.get(`${voter} ${term}`) === id
-    if (!hasMajority(members, supports)) broken('a majority elects a leader', `${id} leads in term ${term} without one`)
+    const members = this.configurationAt(applied)
+    if (members !== this.configurationAt(commit))
+      violated('a leader has applied all committed membership changes', `${id} leads in term ${term}`)
+    if (!hasMajority(members, (voter) => voter === id || this.#votes.get(voter)?.get(term) === id))
+      violated('a majority elects a leader', `${id} leads in term ${term} without one`)
     for (let index = firstIndex; index < this.#committed.length; index += 1) {
-      // Delayed votes can elect a leader for an old term. That leader need not have the entries that later terms
-      // committed.
-      if ((this.#committedIn[index] ?? 0) > term) continue
-      if (raft.termAt(index) === this.#committed[index]) continue
-      broken('a leader has all that is committed', `${id} leads in term ${term} without entry ${index}`)
+      // Delayed votes can elect a leader for an old term, which need not have the entries that later terms committed.
+      if ((this.#committedIn[index] ?? Number.POSITIVE_INFINITY) > term) continue
+      if (raft.termAt(index) !== this.#committed[index])
+        violated('leader completeness', `${id} leads in term ${term} without committed entry ${index}`)
     }
   }
 
-  /**
-   * @param after the index that must be applied first: the previous membership change, or the first entry of the term
-   */
-  changeProposed(id: string, index: number, { after, applied }: { readonly after: number; readonly applied: number }) {
-    if (after <= applied) return
-    broken('one membership change at a time', `${id} begins one at ${index}, and entry ${after} is not in force`)
+  /** Checks a leader's match index for a follower against that follower's disk. */
+  matched(leader: Raft, member: string, match: number): void {
+    const { term } = leader.role
+    const disk = this.#disks.get(member)
+    // The leader of a later term may have overwritten the entry. A compacted entry is committed.
+    if (match <= 1 || (disk?.term ?? 0) > term) return
+    const entryTerm = leader.termAt(match) ?? this.#committed[match]
+    if (entryTerm === undefined || disk?.holds(match, entryTerm) === true) return
+    violated("the match index is on the follower's disk", `${leader.id} counts entry ${match} for ${member}`)
   }
 
-  // Entries
+  /** Checks the entries that a member is about to write. */
+  stored(raft: Raft, entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      const key = keyOf(entry.index, entry.term)
+      if (this.#leaders.get(entry.term) === raft.id && !this.#entries.has(key))
+        this.#entries.set(key, { entry, previousTerm: raft.termAt(entry.index - 1) })
+      else this.#checkEntry(raft, entry)
+    }
+  }
 
-  /** Records the commit index that a member reports. */
-  committed(id: string, raft: Raft): void {
-    const { role, commit, applied } = raft.status
+  /** Log matching: index and term determine an entry, and the entry before it. */
+  #checkEntry(raft: Raft, entry: Entry): void {
+    const { index, term } = entry
+    const previousTerm = raft.termAt(index - 1)
+    if (index <= this.#initialLastIndex && !this.#entries.has(keyOf(index, term)))
+      this.#entries.set(keyOf(index, term), { entry, previousTerm })
+    this.checkStored(raft.id, entry, previousTerm)
+  }
+
+  /** Checks an entry in a member's log, given the term of the one before it if that is known. */
+  checkStored(id: string, entry: Entry, previousTerm: number | undefined): void {
+    const { index, term, kind, data } = entry
+    const known = this.#entries.get(keyOf(index, term))
+    if (known === undefined) {
+      if (index <= this.#initialLastIndex || index === 1) return
+      violated('every entry comes from a leader of this history', `${id} has entry ${index} of term ${term}`)
+    }
+    if (known.entry.kind !== kind || !isSameData(known.entry.data, data))
+      violated('log matching', `${id} has another entry ${index} of term ${term}`)
+    if ((previousTerm ?? known.previousTerm) !== (known.previousTerm ?? previousTerm))
+      violated('log matching', `${id} has entry ${index} of term ${term} after one of term ${previousTerm}`)
+  }
+
+  /** Records the commit index of a member. */
+  committed(raft: Raft, { role, commit, applied }: RaftStatus): void {
+    const { id } = raft
     const term = raft.termAt(commit)
-    if (commit <= this.committedIndex) {
+    if (commit <= Math.max(0, this.committedIndex)) {
       const known = this.#committed[commit]
       if (term === undefined || known === undefined || term === known) return
-      broken('all commit the same', `${id} commits entry ${commit} of term ${term}, others that of ${known}`)
+      violated('all members commit the same entries', `${id} commits entry ${commit} of term ${term}, not of ${known}`)
     }
-    if (role.kind === 'leader' && role.term !== term) {
-      broken('a leader commits nothing of earlier terms by counting', `${id} commits entry ${commit} of term ${term}`)
-    }
-    const isSafe = hasMajority(this.#configurationAt(applied), (voter) => this.#disks.get(voter)?.holds(commit, term))
-    if (!isSafe) broken('a majority has what is committed', `${id} commits entry ${commit}, which is on fewer disks`)
+    if (role.kind === 'leader' && role.term !== term)
+      violated('a leader commits only entries of its own term by counting', `${id} commits ${commit} of term ${term}`)
+    if (!hasMajority(this.configurationAt(applied), (voter) => this.#disks.get(voter)?.holds(commit, term)))
+      violated('a committed entry is on the disks of a majority', `${id} commits entry ${commit}`)
     for (let index = this.#committed.length; index <= commit; index += 1) {
-      this.#committed[index] = raft.termAt(index)
+      const entryTerm = raft.termAt(index)
+      this.#committed[index] = entryTerm
       this.#committedIn[index] = term
+      const entry = this.#entries.get(keyOf(index, entryTerm ?? 0))?.entry
+      if (entry?.kind === 'configuration') this.#changeConfiguration(entry)
     }
   }
 
-  applied(id: string, { index, term, kind, data }: Entry): void {
-    if (!this.#disks.get(id)?.holds(index, term)) {
-      broken('nothing is applied before it is on the disk', `${id} applies entry ${index}`)
-    }
-    if (index > this.committedIndex) broken('only what is committed is applied', `${id} applies entry ${index}`)
-    const text = `“${kind} ${data.join()}” of term ${term}`
-    const known = this.#applied[index]
-    if (known === undefined) this.#applied[index] = text
-    else if (known !== text) broken('all apply the same', `entry ${index} is ${text} at ${id}, and was ${known}`)
+  #changeConfiguration({ index, data }: Entry): void {
+    const before = this.latest?.configuration
+    const after = before && changeConfiguration(before, decodeChange(data))
+    if (before === undefined || after?.ok !== true) return
+    if (!sharesMajorities(before, after.value))
+      violated('consecutive majorities overlap', `${JSON.stringify(after.value)} follows ${JSON.stringify(before)}`)
+    this.#configurations.push({ index, configuration: after.value })
   }
 
-  /** Records that a member has applied a membership change or a snapshot. */
-  inForce(id: string, index: number, configuration: Configuration): void {
-    const text = JSON.stringify(configuration)
-    const known = this.#inForceAt(index)
-    if (known?.text === text) return
-    if (known?.index === index || index < (this.#configurations.at(-1)?.index ?? 0)) {
-      broken('all know the same members', `at entry ${index} ${id} has ${text}, others have ${known?.text}`)
-    }
-    if (known !== undefined && !sharesMajorities(known.configuration, configuration)) {
-      broken('the old majority and the new one have a member in common', `${text} follows ${known.text}`)
-    }
-    this.#configurations.push({ index, configuration, text })
-  }
-
-  #inForceAt(index: number): InForce | undefined {
-    return this.#configurations.findLast((since) => since.index <= index)
-  }
-
-  #configurationAt(index: number): Configuration | undefined {
-    return this.#inForceAt(index)?.configuration
-  }
-
-  /** Log matching: where two logs have the same term, they are the same up to there. */
-  compareLogs(rafts: readonly Raft[]): void {
-    for (const [at, one] of rafts.entries()) for (const other of rafts.slice(at + 1)) compare(one, other)
-  }
-
-  // Clients
-
-  /** @param asked the value of `committedIndex` when the read began */
-  readConfirmed(id: string, asked: number, index: number): void {
-    if (index < asked) broken('a read waits for all that was committed', `${id} reads at ${index}, not at ${asked}`)
-  }
-
-  /**
-   * Linearizability: an operation sees everything that ended before it began.
-   *
-   * @param began what `doneThrough` was when it began
-   * @param saw how many commands took effect before it
-   * @param through how many have taken effect now that it is done
-   */
-  finished(what: string, began: number, saw: number, through: number): void {
-    if (saw < began) broken('operations see what ended before them', `${what} saw ${saw} of ${began} commands`)
-    this.#doneThrough = Math.max(this.#doneThrough, through)
+  /** Checks an entry that a member hands to its state machine. */
+  applied(id: string, entry: Entry): void {
+    const { index, term } = entry
+    if (!this.#disks.get(id)?.holds(index, term))
+      violated('an entry is durable before it is applied', `${id} applies entry ${index}`)
+    if (index > this.committedIndex || (this.#committed[index] ?? term) !== term)
+      violated('only committed entries are applied', `${id} applies entry ${index} of term ${term}`)
+    this.checkStored(id, entry, undefined)
   }
 }
 
 /** In a joint configuration, a majority of each half. */
-function hasMajority(members: Configuration | undefined, has: (voter: string) => boolean | undefined): boolean {
+export function hasMajority(members: Configuration | undefined, has: (voter: string) => boolean | undefined): boolean {
   const { voters = [], outgoing = [] } = members ?? {}
   const isIn = (half: readonly string[]): boolean => half.filter((voter) => has(voter)).length > half.length / 2
   return isIn(voters) && (outgoing.length === 0 || isIn(outgoing))
@@ -204,12 +224,9 @@ function sharesMajorities(before: Configuration, after: Configuration): boolean 
   return halvesOf(before).some((one) => halvesOf(after).some((other) => differ(one, other) <= 1))
 }
 
-function compare(one: Raft, other: Raft): void {
-  const [a, b] = [one.status, other.status]
-  let isSame = false
-  for (let index = Math.min(a.lastIndex, b.lastIndex); index >= Math.max(a.firstIndex, b.firstIndex); index -= 1) {
-    const isEqual = one.termAt(index) === other.termAt(index)
-    if (isSame && !isEqual) broken('logs that agree agree before', `${one.id} and ${other.id} differ at ${index}`)
-    isSame ||= isEqual
-  }
+function isSameData(one: Uint8Array, other: Uint8Array): boolean {
+  if (one === other) return true
+  if (one.length !== other.length) return false
+  for (let at = 0; at < one.length; at += 1) if (one[at] !== other[at]) return false
+  return true
 }

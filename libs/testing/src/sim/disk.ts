@@ -18,6 +18,10 @@ export class Disk {
     return this.entries.at(-1)?.index ?? this.snapshot?.index ?? 0
   }
 
+  get term(): number {
+    return Math.max(this.hardState?.term ?? 0, this.entries.at(-1)?.term ?? 0)
+  }
+
   /** Whether the entry would survive a crash, in the log or in the snapshot. */
   holds(index: number, term: number | undefined): boolean {
     const entry = this.entries[index - (this.entries[0]?.index ?? 0)]
@@ -49,8 +53,8 @@ export class Disk {
     }
     const [first] = entries
     if (first !== undefined) {
-      const kept = this.entries.findIndex(({ index }) => index >= first.index)
-      if (kept !== -1) this.entries.length = kept
+      const kept = Math.max(0, first.index - (this.entries[0]?.index ?? first.index))
+      if (kept < this.entries.length) this.entries.length = kept
       this.entries.push(...entries)
     }
     if (hardState !== undefined) this.hardState = hardState

@@ -8,6 +8,8 @@ export type Faults = {
   /** Fractions of all messages. */
   readonly lost: number
   readonly repeated: number
+  /** The fraction that is replayed when the recipient is next elected or restarted. */
+  readonly replayed: number
   /** Most messages take about this long; some ten and a hundred times as long. */
   readonly delayMs: number
   /** Typical duration of a flush. Occasionally a disk stalls for seconds. */
@@ -21,6 +23,8 @@ export type Faults = {
   readonly tornWrites: number
   /** The fraction of leaders that crash or are partitioned right after their election or a membership change. */
   readonly leadersFail: number
+  /** The leader is isolated with a minority, loses its uncommitted tail, and is made leader again. */
+  readonly reelectEveryMs: number
   readonly pauseEveryMs: number
   readonly cutEveryMs: number
   readonly changeEveryMs: number
@@ -33,15 +37,19 @@ export type Faults = {
   readonly settings: Partial<RaftSettings>
 }
 
+/** Several bugs need five voters: two of them can then hold a tail that the other three overwrite. */
+const founderCounts = [1, 2, 3, 3, 3, 3, 4, 5, 5, 5]
+
 const never = Number.POSITIVE_INFINITY
 
 export function drawFaults(random: Random): Faults {
   const chance = (part: number): boolean => random.next() < part
   const between = (least: number, most: number): number => least + random.next() * (most - least)
   return {
-    founders: chance(0.7) ? 3 : 1 + Math.floor(between(0, 5)),
+    founders: founderCounts[Math.floor(between(0, founderCounts.length))] ?? 3,
     lost: chance(0.5) ? between(0, 0.3) : 0,
     repeated: chance(0.5) ? between(0, 0.5) : 0,
+    replayed: chance(0.5) ? 0.2 : 0,
     delayMs: chance(0.5) ? between(0.2, 2) : between(2, 40),
     flushMs: chance(0.7) ? between(0.1, 5) : between(5, 60),
     hangs: chance(0.3) ? 0.01 : 0,
@@ -49,6 +57,7 @@ export function drawFaults(random: Random): Faults {
     crashEveryMs: chance(0.7) ? between(500, 5_000) : never,
     tornWrites: chance(0.5) ? 0.7 : 0,
     leadersFail: chance(0.4) ? between(0.5, 0.95) : 0,
+    reelectEveryMs: chance(0.4) ? between(3_000, 6_000) : never,
     pauseEveryMs: chance(0.4) ? between(1_000, 5_000) : never,
     cutEveryMs: chance(0.6) ? between(500, 4_000) : never,
     changeEveryMs: chance(0.5) ? between(300, 3_000) : never,
@@ -72,6 +81,7 @@ export const noFaults = (faults: Faults): Faults => ({
   ...faults,
   lost: 0,
   repeated: 0,
+  replayed: 0,
   delayMs: 1,
   flushMs: 1,
   hangs: 0,
@@ -79,6 +89,7 @@ export const noFaults = (faults: Faults): Faults => ({
   crashEveryMs: never,
   tornWrites: 0,
   leadersFail: 0,
+  reelectEveryMs: never,
   pauseEveryMs: never,
   cutEveryMs: never,
   changeEveryMs: never,

@@ -3,7 +3,8 @@
  * is driven like a real one: input is processed in batches, the next batch collects while the previous one is flushed,
  * and the state machine has its own thread.
  */
-import { type Entry, type Message, Raft, type Ready, type Snapshot } from '@cluster/raft'
+import type { Entry, Message, Raft, Ready, Snapshot } from '@cluster/raft'
+import { CheckedRaft } from './checked-raft.ts'
 import type { Checker } from './checker.ts'
 import { Disk } from './disk.ts'
 import type { World } from './world.ts'
@@ -13,17 +14,16 @@ export type ServerEnvironment = {
   readonly world: World
   readonly checker: Checker
   readonly send: (message: Message) => void
-  readonly elected: (leader: Server, raft: Raft) => void
+  readonly elected: (leader: Server) => void
 }
 
 const tickMs = 100
 
-type Question = { readonly askedAt: number; readonly answer: (saw: number) => void }
 type WaitingRead = { readonly index: number; readonly answer: (saw: number) => void }
 
 export class Server {
   readonly id: string
-  readonly #around: ServerEnvironment
+  readonly #environment: ServerEnvironment
   readonly #disk: Disk
   #raft: Raft | undefined
   /** Incremented at each start, so that callbacks scheduled by an earlier process do nothing. */
@@ -39,18 +39,14 @@ export class Server {
 
   commands: number[] = []
   #writes = new Map<number, (position: number) => void>()
-  #questions = new Map<number, Question>()
+  #questions = new Map<number, (saw: number) => void>()
   #reads: WaitingRead[] = []
-  #term = 0
-  /** The index that must be applied before a membership change may begin. */
-  #changesFrom = 0
-  #lastTerm = 0
 
-  constructor(id: string, snapshot: Snapshot | undefined, around: ServerEnvironment) {
+  constructor(id: string, snapshot: Snapshot | undefined, environment: ServerEnvironment) {
     this.id = id
-    this.#around = around
+    this.#environment = environment
     this.#disk = new Disk(snapshot)
-    around.checker.watch(id, this.#disk)
+    environment.checker.watch(id, this.#disk)
     this.start()
   }
 
@@ -60,25 +56,20 @@ export class Server {
   }
 
   start(): void {
-    const { world, checker } = this.#around
+    const { world, checker } = this.#environment
     const { snapshot, hardState, entries } = this.#disk
     this.#boots += 1
     this.commands = snapshot === undefined ? [] : numbersIn(snapshot.data)
-    if (snapshot !== undefined) checker.inForce(this.id, snapshot.index, snapshot.configuration)
-    this.#raft = new Raft({
-      id: this.id,
-      random: world.random,
-      snapshot,
-      hardState,
-      entries,
-      ...world.faults.settings,
-    })
+    this.#raft = new CheckedRaft(
+      { id: this.id, random: world.random, snapshot, hardState, entries, ...world.faults.settings },
+      { checker, reach: world.reach, onElected: () => this.#environment.elected(this) },
+    )
     this.#planTick()
   }
 
   crash(): void {
-    this.#around.world.say(`${this.id} crashes`)
-    this.#disk.crash(this.#around.world.random)
+    this.#environment.world.say(`${this.id} crashes`)
+    this.#disk.crash(this.#environment.world.random)
     this.#raft = undefined
     this.#missed = undefined
     this.#boots += 1
@@ -91,29 +82,28 @@ export class Server {
     this.#writes.clear()
     this.#questions.clear()
     this.#reads = []
-    this.#term = 0
-    this.#changesFrom = 0
   }
 
   /** Pauses the process, as SIGSTOP does. */
   pause(durationMs: number): void {
     if (this.#raft === undefined || this.#missed !== undefined) return
-    this.#around.world.say(`${this.id} stands still for ${durationMs.toFixed(0)} ms`)
+    this.#environment.world.say(`${this.id} is paused for ${durationMs.toFixed(0)} ms`)
     this.#missed = []
     this.#plan(durationMs, () => {
       const missed = this.#missed ?? []
       this.#missed = undefined
-      this.#around.world.say(`${this.id} goes on`)
+      this.#environment.world.say(`${this.id} resumes`)
       // Clients, peers and the disk use different sockets and threads, so a resumed process handles them in random
       // order.
-      while (missed.length > 0) missed.splice(Math.floor(this.#around.world.random.next() * missed.length), 1)[0]?.()
+      while (missed.length > 0)
+        missed.splice(Math.floor(this.#environment.world.random.next() * missed.length), 1)[0]?.()
     })
   }
 
   /** Delivers an event to this process. The event waits during a pause and is dropped by a crash. */
   #plan(delayMs: number, run: () => void): void {
     const boot = this.#boots
-    this.#around.world.timeline.after(delayMs, () => {
+    this.#environment.world.timeline.after(delayMs, () => {
       if (boot === this.#boots) run()
     })
   }
@@ -132,7 +122,7 @@ export class Server {
   }
 
   #planTick(): void {
-    const { random, faults } = this.#around.world
+    const { random, faults } = this.#environment.world
     this.#plan(tickMs * (1 + (random.next() * 2 - 1) * faults.skew), () => {
       // A missed tick is not repeated.
       if (this.#missed === undefined) this.#input((raft) => raft.tick())
@@ -152,16 +142,14 @@ export class Server {
   /** @param done called when the command has been applied, with its position among all commands */
   write(value: number, done: (position: number) => void): void {
     this.#input((raft) => {
-      if (raft.propose(bytesOf([value])).kind !== 'refused') this.#writes.set(value, done)
+      if (raft.propose(Uint8Array.of(value, value >> 8, value >> 16, 0)).kind !== 'refused')
+        this.#writes.set(value, done)
     })
   }
 
   /** @param answer called with the number of commands that the read saw */
   read(answer: (saw: number) => void): void {
-    this.#input((raft) => {
-      const askedAt = this.#around.checker.committedIndex
-      this.#questions.set(raft.readIndex(), { askedAt, answer })
-    })
+    this.#input((raft) => this.#questions.set(raft.readIndex(), answer))
   }
 
   #turn(raft: Raft): void {
@@ -170,53 +158,33 @@ export class Server {
       return
     }
     this.#isTurnPlanned = false
-    for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) this.#do(raft, ready)
+    for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) this.#handle(ready)
     this.#flush(raft)
     this.#apply(raft)
     this.#serveReads(raft)
   }
 
-  #do(raft: Raft, ready: Ready): void {
-    this.#judgeReady(raft, ready)
+  #handle(ready: Ready): void {
     for (const message of ready.sendNow) this.#send(message)
     this.#disk.write(ready.persist)
     this.#unflushed.push(ready)
     this.#unapplied.push(...ready.committed)
     for (const read of ready.reads) {
-      const question = this.#questions.get(read.read)
+      const answer = this.#questions.get(read.read)
       this.#questions.delete(read.read)
-      if (read.kind === 'failed' || question === undefined) continue
-      this.#around.checker.readConfirmed(this.id, question.askedAt, read.index)
-      this.#reads.push({ index: read.index, answer: question.answer })
+      if (read.kind === 'confirmed' && answer !== undefined) this.#reads.push({ index: read.index, answer })
     }
-  }
-
-  #judgeReady(raft: Raft, { role, persist }: Ready): void {
-    const { checker } = this.#around
-    const { applied } = raft.status
-    if (role.kind === 'leader' && role.term !== this.#term) {
-      this.#term = role.term
-      this.#around.elected(this, raft)
-    }
-    for (const { index, term, kind } of persist.entries) {
-      if (kind === 'configuration' && role.kind === 'leader' && term === role.term) {
-        checker.changeProposed(this.id, index, { after: this.#changesFrom, applied })
-      }
-      if (kind === 'configuration' || term !== this.#lastTerm) this.#changesFrom = index
-      this.#lastTerm = term
-    }
-    if (persist.hardState !== undefined) checker.committed(this.id, raft)
   }
 
   #send(message: Message): void {
-    this.#around.checker.sent(message)
-    this.#around.send(message)
+    this.#environment.checker.sent(message)
+    this.#environment.send(message)
   }
 
   /** The state machine applies committed entries asynchronously. */
   #apply(raft: Raft): void {
     if (this.#isApplying || this.#unapplied.length === 0) return
-    const { random, faults } = this.#around.world
+    const { random, faults } = this.#environment.world
     const { applyMs } = faults
     if (applyMs === 0) {
       this.#applyNow(raft)
@@ -232,21 +200,13 @@ export class Server {
   }
 
   #applyNow(raft: Raft): void {
-    const { checker, world } = this.#around
+    const { world } = this.#environment
     const entries = this.#unapplied
     this.#unapplied = []
     for (const entry of entries) {
-      checker.applied(this.id, entry)
-      if (entry.kind === 'configuration') {
-        world.say(`${this.id} applies ${new TextDecoder().decode(entry.data)}`)
-        // Entries committed so far were decided under the previous configuration.
-        checker.committed(this.id, raft)
-        raft.applied(entry.index)
-        // A snapshot that is not installed yet carries a different configuration.
-        if (entry.index >= raft.status.firstIndex - 1) checker.inForce(this.id, entry.index, raft.status.configuration)
-      }
+      if (entry.kind === 'configuration') world.say(`${this.id} applies ${new TextDecoder().decode(entry.data)}`)
       if (entry.kind !== 'command') continue
-      const [value = 0] = numbersIn(entry.data)
+      const value = numberAt(entry.data, 0)
       this.commands.push(value)
       this.#writes.get(value)?.(this.commands.length)
       this.#writes.delete(value)
@@ -254,14 +214,14 @@ export class Server {
     const last = entries.at(-1)
     if (last === undefined) return
     raft.applied(last.index)
-    if (last.index - (this.#disk.snapshot?.index ?? 0) >= this.#around.world.faults.snapshotEvery)
+    if (last.index - (this.#disk.snapshot?.index ?? 0) >= this.#environment.world.faults.snapshotEvery)
       this.#compact(raft, last)
   }
 
   #compact(raft: Raft, { index }: Entry): void {
     // A snapshot from the leader may already have replaced this entry.
     if (this.#isSnapshotting || index < raft.status.firstIndex - 1) return
-    const { faults, random } = this.#around.world
+    const { faults, random } = this.#environment.world
     const snapshot = raft.snapshotAt(index, bytesOf(this.commands))
     const { flushMs, entriesKept } = faults
     this.#isSnapshotting = true
@@ -285,7 +245,7 @@ export class Server {
   /** One flush runs at a time, and covers all writes made before it began. */
   #flush(raft: Raft): void {
     if (this.#isFlushing || this.#unflushed.length === 0) return
-    const { random, faults } = this.#around.world
+    const { random, faults } = this.#environment.world
     const { flushMs, hangs } = faults
     const batch = this.#unflushed
     this.#unflushed = []
@@ -305,15 +265,18 @@ export class Server {
     }
   }
 
-  #install({ index, data, configuration }: Snapshot): void {
-    this.#around.world.say(`${this.id} installs a snapshot of entry ${index}`)
-    this.#around.checker.inForce(this.id, index, configuration)
+  #install({ index, data }: Snapshot): void {
+    this.#environment.world.say(`${this.id} installs a snapshot of entry ${index}`)
     this.commands = numbersIn(data)
     // The snapshot covers all these entries.
     this.#unapplied = []
   }
 }
 
-const bytesOf = (values: readonly number[]): Uint8Array => new Uint8Array(Uint32Array.from(values).buffer)
+const bytesOf = (values: readonly number[]): Uint8Array => new Uint8Array(new Uint32Array(values).buffer)
 
-const numbersIn = (data: Uint8Array): number[] => [...new Uint32Array(data.slice().buffer)]
+const numberAt = (data: Uint8Array, at: number): number =>
+  (data[at] ?? 0) | ((data[at + 1] ?? 0) << 8) | ((data[at + 2] ?? 0) << 16)
+
+const numbersIn = (data: Uint8Array): number[] =>
+  Array.from({ length: data.length / 4 }, (_, at) => numberAt(data, 4 * at))

@@ -1,19 +1,22 @@
 /**
- * One life of a cluster of `@cluster/raft`: twenty seconds in which everything may happen, then ten in which nothing does
- * and all must work again. The seed decides everything.
+ * One run of a cluster of `@cluster/raft`: twenty seconds of faults, then ten without, in which the cluster must work
+ * again. The seed determines the whole run.
  */
 import { type Configuration, firstSnapshot, type Message, type Raft } from '@cluster/raft'
 import { Checker } from './checker.ts'
+import { provokeReelection } from './reelection.ts'
 import { Server } from './server.ts'
-import { broken, violatedInvariant } from './violation.ts'
+import { describeViolation, violated } from './violation.ts'
 import { faultPhaseMs, recoveryMs, World } from './world.ts'
 
 export type SimOutcome = {
   /** The invariant violation; undefined if there was none. */
-  readonly broken: string | undefined
+  readonly violation: string | undefined
   readonly atMs: number
   readonly entries: number
   readonly terms: number
+  /** The rare situations that the run has reached. */
+  readonly reached: readonly string[]
   /** A readable transcript, one line per event. */
   readonly transcript: readonly string[]
 }
@@ -23,49 +26,51 @@ export type SimOptions = {
   readonly isDetailed?: boolean | undefined
 }
 
-const everybody = ['a', 'b', 'c', 'd', 'e']
+const allIds = ['a', 'b', 'c', 'd', 'e']
 
 const membersOf = (configuration: Configuration | undefined): readonly string[] =>
   configuration === undefined ? [] : [...configuration.voters, ...configuration.outgoing, ...configuration.learners]
 
 export function simulate(seed: number, options: SimOptions = {}): SimOutcome {
-  const life = new Life(seed, options)
-  let promise: string | undefined
+  const run = new RaftRun(seed, options)
+  let violation: string | undefined
   try {
-    life.storm()
-    life.recover()
+    run.injectFaults()
+    run.recover()
   } catch (error) {
-    promise = violatedInvariant(error)
+    violation = describeViolation(error)
   }
-  const { checker, world } = life
-  const { timeline, transcript } = world
-  return { broken: promise, atMs: timeline.nowMs, entries: checker.entries, terms: checker.terms, transcript }
+  const { committedIndex: entries, terms } = run.checker
+  const { timeline, transcript, reached } = run.world
+  return { violation, atMs: timeline.nowMs, entries, terms, reached: [...reached], transcript }
 }
 
-class Life {
+class RaftRun {
   readonly world: World
   readonly checker = new Checker()
   readonly #isDetailed: boolean
   readonly #servers: ReadonlyMap<string, Server>
   #nextValue = 1
+  /** The number of commands known to have taken effect. Every later operation must see at least these. */
+  #completed = 0
 
   constructor(seed: number, { isDetailed = false }: SimOptions) {
     this.world = new World(seed)
     this.#isDetailed = isDetailed
-    const around = {
+    const environment = {
       world: this.world,
       checker: this.checker,
       send: (message: Message) => this.#send(message),
-      elected: (leader: Server, raft: Raft) => this.#elected(leader, raft),
+      elected: (leader: Server) => this.#elected(leader),
     }
-    const founders = everybody.slice(0, this.world.faults.founders)
+    const founders = allIds.slice(0, this.world.faults.founders)
     const snapshotOf = (id: string) => (founders.includes(id) ? firstSnapshot(founders) : undefined)
-    this.#servers = new Map(everybody.map((id) => [id, new Server(id, snapshotOf(id), around)]))
+    this.#servers = new Map(allIds.map((id) => [id, new Server(id, snapshotOf(id), environment)]))
   }
 
-  #elected(leader: Server, raft: Raft): void {
-    this.world.say(`${leader.id} leads in term ${raft.status.role.term}`)
-    this.checker.elected(leader.id, raft)
+  #elected(leader: Server): void {
+    this.world.say(`${leader.id} leads in term ${leader.raft?.role.term}`)
+    this.world.replayTo(leader.id, 300)
     this.#failSoon(leader)
   }
 
@@ -78,21 +83,35 @@ class Life {
     // Long enough for another leader to be elected.
     const downMs = 1_500 + random.next() * 2_500
     if (random.next() < 0.3) timeline.after(afterMs, () => this.#crash(leader, downMs))
-    else timeline.after(random.next() < 0.6 ? 0 : afterMs, () => this.world.cutOff(leader.id, everybody, downMs))
+    else timeline.after(random.next() < 0.6 ? 0 : afterMs, () => this.world.isolate([leader.id], allIds, downMs))
   }
 
-  storm(): void {
+  injectFaults(): void {
     const { world } = this
-    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs } = world.faults
-    const anyServer = (): Server => world.pick([...this.#servers.values()])
-    world.often(40, () => this.#operate(anyServer()))
-    world.often(500, () => this.checker.compareLogs([...this.#servers.values()].flatMap(({ raft }) => raft ?? [])))
-    world.often(crashEveryMs, () => this.#crash(anyServer(), world.downMs()))
-    world.often(pauseEveryMs, () => anyServer().pause(world.random.next() * 3_000))
-    world.often(cutEveryMs, () => world.cut(everybody))
-    world.often(changeEveryMs, () => this.#changeMembers())
-    world.often(transferEveryMs, () => this.#tellLeaders((raft) => raft.transferLeadership(world.pick(everybody))))
+    const { crashEveryMs, pauseEveryMs, cutEveryMs, changeEveryMs, transferEveryMs, reelectEveryMs } = world.faults
+    const servers = [...this.#servers.values()]
+    const anyServer = (): Server => world.pick(servers)
+    world.inject(40, () => this.#operate(anyServer()))
+    world.inject(reelectEveryMs, () => this.#reelect())
+    world.inject(crashEveryMs, () => this.#crash(anyServer(), world.downMs()))
+    world.inject(pauseEveryMs, () => anyServer().pause(world.random.next() * 3_000))
+    world.inject(cutEveryMs, () => world.cut(allIds))
+    world.inject(changeEveryMs, () => this.#changeMembers())
+    world.inject(transferEveryMs, () => this.#tellLeaders((raft) => raft.transferLeadership(world.pick(allIds))))
     world.timeline.runUntil(faultPhaseMs)
+  }
+
+  #reelect(): void {
+    const leader = this.#leader
+    if (leader === undefined) return
+    provokeReelection({
+      world: this.world,
+      machines: allIds,
+      leader: leader.id,
+      memberId: leader.id,
+      write: () => this.#operate(leader),
+      tellLeaders: (input) => this.#tellLeaders(input),
+    })
   }
 
   #send(message: Message): void {
@@ -122,13 +141,25 @@ class Life {
 
   /** A client writes or reads. */
   #operate(server: Server): void {
-    const began = this.checker.doneThrough
+    const began = this.#completed
     if (this.world.random.next() < 0.6) {
       const value = this.#nextValue++
-      server.write(value, (position) => this.checker.finished(`write ${value}`, began, position - 1, position))
+      server.write(value, (position) => this.#finished(`write ${value}`, began, position - 1, position))
     } else {
-      server.read((saw) => this.checker.finished(`a read at ${server.id}`, began, saw, saw))
+      server.read((saw) => this.#finished(`a read at ${server.id}`, began, saw, saw))
     }
+  }
+
+  /**
+   * Linearizability: an operation sees everything that completed before it began.
+   *
+   * @param began the value of `#completed` when it began
+   * @param saw how many commands took effect before it
+   * @param through how many have taken effect now that it is done
+   */
+  #finished(operation: string, began: number, saw: number, through: number): void {
+    if (saw < began) violated('linearizability', `${operation} saw ${saw} of ${began} completed commands`)
+    this.#completed = Math.max(this.#completed, through)
   }
 
   #crash(server: Server, downMs: number): void {
@@ -141,10 +172,11 @@ class Life {
     if (server.raft !== undefined) return
     this.world.say(`${server.id} starts`)
     server.start()
+    this.world.replayTo(server.id, 500)
   }
 
   #tellLeaders(run: (raft: Raft) => void): void {
-    for (const server of this.#servers.values()) if (server.raft?.status.role.kind === 'leader') server.tell(run)
+    for (const server of this.#servers.values()) if (server.raft?.role.kind === 'leader') server.tell(run)
   }
 
   #changeMembers(): void {
@@ -156,7 +188,7 @@ class Life {
     }
     const changes = Array.from({ length: 1 + Math.floor(random.next() * 3) }, () => ({
       kind: world.pick(['add-voter', 'add-voter', 'add-learner', 'remove'] as const),
-      member: world.pick(everybody),
+      member: world.pick(allIds),
     }))
     // Occasionally two changes at once, as from two operators.
     const times = random.next() < 0.3 ? 2 : 1
@@ -178,7 +210,7 @@ class Life {
     leader.tell((raft) => raft.proposeChange({ changes: [{ kind: 'remove', member: leader.id }] }))
     if (world.chance(0.5)) return
     world.timeline.after(0.1, () => {
-      world.mute(leader.id, everybody, world.downMs())
+      world.mute(leader.id, allIds, world.downMs())
       this.#operate(leader)
     })
   }
@@ -186,7 +218,7 @@ class Life {
   /** Liveness: after all faults are healed, commands must commit again and all voters must converge. */
   recover(): void {
     const { timeline } = this.world
-    this.world.endStorm()
+    this.world.endFaultPhase()
     for (const server of this.#servers.values()) this.#start(server)
     let hasWritten = false
     let hasRead = false
@@ -212,25 +244,25 @@ class Life {
       timeline.runUntil(timeline.nowMs + 500)
     }
     if (!hasWritten || !hasRead) {
-      broken('a cluster that is whole works', `no ${hasWritten ? 'read' : 'command'} was answered in ten seconds`)
+      violated('a healed cluster makes progress', `no ${hasWritten ? 'read' : 'command'} was answered in ten seconds`)
     }
-    if (this.checker.terms > (terms ?? 0)) broken('nobody disturbs a leader that works', 'another one was elected')
+    if (this.checker.terms > (terms ?? 0)) violated('a working leader stays in office', 'another one was elected')
     const states = this.#votersOf(this.#leader).map((id) => this.#servers.get(id)?.commands.join() ?? '')
-    if (new Set(states).size !== 1) broken('all voters come to the same state', `there are ${new Set(states).size}`)
+    if (new Set(states).size !== 1) violated('all voters converge', `there are ${new Set(states).size} states`)
   }
 
   /**
    * A change proposed during the fault phase can be applied late and add a stopped server, which an election may need.
    */
   #startMembers(): void {
-    const members = membersOf(this.checker.configuration)
+    const members = membersOf(this.checker.latest?.configuration)
     for (const server of this.#servers.values()) if (members.includes(server.id)) this.#start(server)
   }
 
   /** A member that missed its own removal would campaign forever; a real service tells it to stop. */
   #stopRemoved(leader: Server | undefined): void {
     const status = leader?.raft?.status
-    if (status === undefined || status.applied < this.checker.entries - 1) return
+    if (status === undefined || status.applied < this.checker.committedIndex) return
     const members = membersOf(status.configuration)
     for (const server of this.#servers.values()) {
       if (!members.includes(server.id) && server !== leader && server.raft !== undefined) server.crash()
@@ -238,8 +270,8 @@ class Life {
   }
 
   get #leader(): Server | undefined {
-    const leaders = [...this.#servers.values()].filter(({ raft }) => raft?.status.role.kind === 'leader')
-    const termOf = ({ raft }: Server): number => raft?.status.role.term ?? 0
+    const leaders = [...this.#servers.values()].filter(({ raft }) => raft?.role.kind === 'leader')
+    const termOf = ({ raft }: Server): number => raft?.role.term ?? 0
     return leaders.sort((one, other) => termOf(other) - termOf(one))[0]
   }
 

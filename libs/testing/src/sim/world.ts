@@ -2,24 +2,44 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { drawFaults, type Faults, noFaults } from './faults.ts'
 import { Timeline } from './timeline.ts'
-import { broken } from './violation.ts'
+import { violated } from './violation.ts'
 
 /** A run has two phases, in virtual time: faults, then recovery, in which the cluster must work again. */
 export const faultPhaseMs = 20_000
 export const recoveryMs = 10_000
+
+const recordedMax = 48
 
 export class World {
   readonly timeline = new Timeline()
   readonly random: Random
   /** A readable transcript, one line per event. */
   readonly transcript: string[] = []
+  /** The situations that the run has reached. Tests use them to verify that a seed still exercises its scenario. */
+  readonly reached = new Set<string>()
+  /** The rates that the seed has drawn. */
+  readonly drawn: Faults
+  /** The rates in force: `drawn`, or none while faults are suspended. */
   faults: Faults
+  /** For each recipient, copies of recent messages that `replayTo` delivers again. */
+  readonly #recorded = new Map<string, (() => void)[]>()
   /** Directed links that drop every message. */
   readonly #cuts = new Set<string>()
+  #endMs = Number.POSITIVE_INFINITY
 
-  constructor(seed: number) {
+  /** @param overrides replace some of the drawn rates */
+  constructor(seed: number, overrides: Partial<Faults> = {}) {
     this.random = seededRandom(seed)
-    this.faults = drawFaults(this.random)
+    this.drawn = { ...drawFaults(this.random), ...overrides }
+    this.faults = this.drawn
+  }
+
+  get hasFaults(): boolean {
+    return this.faults === this.drawn
+  }
+
+  readonly reach = (situation: string): void => {
+    this.reached.add(situation)
   }
 
   say(text: string): void {
@@ -41,16 +61,23 @@ export class World {
   }
 
   pick<Item>(items: readonly Item[]): Item {
-    return items[Math.floor(this.random.next() * items.length)] ?? broken('the simulation is sound', 'an empty choice')
+    return (
+      items[Math.floor(this.random.next() * items.length)] ?? violated('the simulation is sound', 'an empty choice')
+    )
+  }
+
+  /** Like `repeat`, but skips the action while faults are suspended. */
+  inject(meanMs: number, run: () => void): void {
+    this.repeat(meanMs, () => this.hasFaults && run())
   }
 
   /** Repeats an action with this mean interval until the fault phase ends. */
-  often(meanMs: number, run: () => void): void {
+  repeat(meanMs: number, run: () => void): void {
     if (meanMs === Number.POSITIVE_INFINITY) return
     this.timeline.after(meanMs * 2 * this.random.next(), () => {
-      if (this.timeline.nowMs >= faultPhaseMs) return
+      if (this.timeline.nowMs >= this.#endMs) return
       run()
-      this.often(meanMs, run)
+      this.repeat(meanMs, run)
     })
   }
 
@@ -60,23 +87,40 @@ export class World {
   }
 
   /**
-   * Brings a message to its end: never, once or twice, soon or late.
+   * Delivers a message never, once or several times, with random delays.
    *
    * @param arrive told whether it is the first copy
-   * @returns false: it is lost
+   * @returns false if the message is lost
    */
   carry({ from, to }: { readonly from: string; readonly to: string }, arrive: (isFirst: boolean) => void): boolean {
-    const { lost, repeated } = this.faults
-    if (this.random.next() < lost || this.#cuts.has(`${from} ${to}`)) return false
-    this.timeline.after(this.#delayMs(), () => arrive(true))
+    const { lost, repeated, replayed } = this.faults
+    if (this.random.next() < lost || this.isCut(from, to)) return false
+    if (replayed > 0 && this.chance(replayed)) this.#record(to, () => arrive(false))
+    this.timeline.after(this.delayMs(), () => arrive(true))
     if (this.random.next() >= repeated) return true
     // A duplicate may arrive seconds later, as after a reconnect or a replay.
     const lateMs = this.random.next() < 0.3 ? 3_000 * this.random.next() : 0
-    this.timeline.after(this.#delayMs() + lateMs, () => arrive(false))
+    this.timeline.after(this.delayMs() + lateMs, () => arrive(false))
     return true
   }
 
-  #delayMs(): number {
+  isCut(from: string, to: string): boolean {
+    return this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`)
+  }
+
+  #record(to: string, arrive: () => void): void {
+    const recorded = this.#recorded.get(to) ?? []
+    this.#recorded.set(to, recorded)
+    recorded[recorded.length < recordedMax ? recorded.length : Math.floor(this.random.next() * recordedMax)] = arrive
+  }
+
+  /** Delivers old messages again, when their recipient is most likely to mistake them for new ones. */
+  replayTo(to: string, withinMs: number): void {
+    for (const arrive of this.#recorded.get(to) ?? []) this.timeline.after(withinMs * this.random.next(), arrive)
+    this.#recorded.delete(to)
+  }
+
+  delayMs(): number {
     const { delayMs } = this.faults
     const luck = this.random.next()
     const times = luck < 0.002 ? 100 : luck < 0.02 ? 10 : 1
@@ -87,25 +131,27 @@ export class World {
   cut(machines: readonly string[]): void {
     const [from, to] = [this.pick(machines), this.pick(machines)]
     if (this.random.next() < 0.3) {
-      this.say('the network is whole again')
+      this.say('all partitions are healed')
       this.#cuts.clear()
     } else if (this.random.next() < 0.5) {
-      this.say(`nothing gets from ${from} to ${to}`)
+      this.say(`messages from ${from} to ${to} are dropped`)
       this.#cuts.add(`${from} ${to}`)
     } else {
-      this.cutOff(from, machines, this.random.next() * 5_000)
+      this.isolate([from], machines, this.random.next() * 5_000)
     }
   }
 
-  cutOff(id: string, machines: readonly string[], durationMs: number): void {
-    this.say(`${id} is cut off`)
-    const pairs = machines.flatMap((other) => [`${id} ${other}`, `${other} ${id}`])
-    this.#cutFor(id, pairs, durationMs)
+  /** Partitions a group from the other machines. */
+  isolate(group: readonly string[], machines: readonly string[], durationMs: number): void {
+    this.say(`${group.join(' and ')}: partitioned from the others`)
+    const others = machines.filter((other) => !group.includes(other))
+    const pairs = group.flatMap((id) => others.flatMap((other) => [`${id} ${other}`, `${other} ${id}`]))
+    this.#cutFor(group.join(' and '), pairs, durationMs)
   }
 
   /** Asymmetric partition: the machine receives messages, but its own are dropped. */
   mute(id: string, machines: readonly string[], durationMs: number): void {
-    this.say(`nothing gets from ${id} to anybody`)
+    this.say(`all messages from ${id} are dropped`)
     const pairs = machines.map((other) => `${id} ${other}`)
     this.#cutFor(id, pairs, durationMs)
   }
@@ -113,14 +159,27 @@ export class World {
   #cutFor(id: string, pairs: readonly string[], durationMs: number): void {
     for (const pair of pairs) this.#cuts.add(pair)
     this.timeline.after(durationMs, () => {
-      this.say(`${id} is back in the network`)
+      this.say(`${id}: reconnected`)
       for (const pair of pairs) this.#cuts.delete(pair)
     })
   }
 
-  endStorm(): void {
-    this.say('the storm is over')
-    this.faults = noFaults(this.faults)
+  /** Heals the network, and injects no further faults. */
+  suspendFaults(): void {
+    this.say('faults are suspended')
+    this.faults = noFaults(this.drawn)
     this.#cuts.clear()
+    this.#recorded.clear()
+  }
+
+  resumeFaults(): void {
+    this.say('faults are resumed')
+    this.faults = this.drawn
+  }
+
+  /** Ends the faults and all repeated actions for good. */
+  endFaultPhase(): void {
+    if (this.hasFaults) this.suspendFaults()
+    this.#endMs = this.timeline.nowMs
   }
 }

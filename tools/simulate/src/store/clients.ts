@@ -1,65 +1,118 @@
-/** Simulated clients that write and read a few keys, and report each answer to the checker. */
+/** Simulated clients that write and read a few keys, and report each answer to the checker of the member's history. */
 import { type RunningReplica, submit } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
+import type { Entry } from '@cluster/raft'
 import { timeOfEntry } from '@cluster/replica/formats'
-import type { PeerMessage } from '@cluster/replica/parts'
-import { broken, type World } from '@cluster/testing/sim'
+import { violated, type World } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
-import type { StoreChecker } from './store-checker.ts'
 
+type KeyCommand = Exclude<Command, { kind: 'sync' }>
+
+type Call = {
+  readonly what: string
+  readonly machine: Machine
+  readonly replica: RunningReplica
+  readonly startMs: number
+  /** Set when the client is told of a failure after which the write must no longer be forwarded. */
+  failure?: string
+}
+
+export const proposalTimeoutMs = 7_000
+/** The documented bound is the timeout plus 2 s. The clocks of proposer and leader may each be 0.75 s off. */
+const appendAgeMsMax = proposalTimeoutMs + 2_000 + 1_500
 const keys = ['k1', 'k2', 'k3', 'k4']
+
+const timeOf = ({ buffer, byteOffset }: Uint8Array): number => timeOfEntry(new DataView(buffer), byteOffset)
 
 export class Clients {
   readonly #world: World
-  readonly #checker: StoreChecker
   readonly #check: (run: () => void) => void
-  readonly #waiting = new Set<{ readonly what: string; readonly machine: Machine; readonly replica: RunningReplica }>()
-  /** The calls that have timed out, by member and the time in their proposal. */
-  readonly #timedOut = new Map<string, string>()
+  readonly #waiting = new Set<Call>()
+  /** The writes, by the cluster time in their proposal. The writes of one burst share it, and so their fate. */
+  readonly #writes = new Map<number, Call>()
   #nextValue = 1
 
-  /** @param check as in `MachineOptions` */
-  constructor(world: World, checker: StoreChecker, check: (run: () => void) => void) {
+  /** @param check as in `MemberEnvironment` */
+  constructor(world: World, check: (run: () => void) => void) {
     this.#world = world
-    this.#checker = checker
     this.#check = check
   }
 
-  /** Sends a random operation to this member. A write gets a TTL of up to `ttlMsMax`, or none if that is undefined. */
-  operate(machine: Machine, ttlMsMax: number | undefined, onWritten: () => void = () => undefined): void {
-    const { id, replica } = machine
+  /** Sends random operations to a member. Some writes have a TTL. */
+  burst(machine: Machine, count: number): void {
+    const world = this.#world
+    const { replica } = machine
     if (replica === undefined) return
-    const checker = this.#checker
-    const ttlMs = ttlMsMax === undefined ? undefined : ttlMsMax * this.#world.random.next()
-    const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
-    // Clocks drift: the member that writes the key and the one that expires it may each be up to 0.75 s off.
-    if (ttlMs !== undefined && 'value' in command) checker.promised(command.value, ttlMs - 1_500)
-    const began = checker.endedAt
-    const call = { what: `${command.kind} of ${command.path} at ${id}`, machine, replica }
-    this.#waiting.add(call)
-    const proposal = `${id} ${replica.nowMs()}`
-    submit(replica, command, (settled) =>
-      this.#check(() => {
-        if (!this.#waiting.delete(call)) broken('every call gets one answer', `${call.what} got two`)
-        if (settled.kind === 'applied') checker.ended(call.what, command, began, settled.outcome)
-        else if (settled.failure === 'timeout' && command.kind !== 'get') this.#timedOut.set(proposal, call.what)
-        if (!('value' in command)) return
-        if (settled.kind === 'applied') onWritten()
-        else if (settled.failure === 'no-space') checker.refused(command.value)
-      }),
-    )
-  }
-
-  /** Checks that a member does not forward a proposal whose client was told of a timeout. */
-  sent(message: PeerMessage): void {
-    if (message.type !== 'proposals') return
-    for (const { buffer, byteOffset } of message.data) {
-      const what = this.#timedOut.get(`${message.from} ${timeOfEntry(new DataView(buffer), byteOffset)}`)
-      if (what !== undefined) broken('a failed write stays failed', `${what} is forwarded after its timeout`)
+    for (let left = count; left > 0; left -= 1) {
+      const ttlMs = world.chance(0.3) ? 4_000 * world.random.next() : undefined
+      const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
+      // The member that writes the key and the one that expires it may each be up to 0.75 s off.
+      if (ttlMs !== undefined && 'value' in command) machine.history.store.expiresAfter(command.value, ttlMs - 1_500)
+      this.#submit(machine, replica, command)
     }
   }
 
-  #draw({ store }: RunningReplica, deadlineMs: number | undefined): Exclude<Command, { kind: 'sync' }> {
+  write(machine: Machine, onWritten: () => void): void {
+    if (machine.replica === undefined) return
+    const value = `v${this.#nextValue++}`
+    const command = {
+      kind: 'set',
+      path: '/1/k1',
+      value,
+      isDirectory: false,
+      deadlineMs: undefined,
+      isRefresh: false,
+    } as const
+    this.#submit(machine, machine.replica, command, onWritten)
+  }
+
+  #submit(machine: Machine, replica: RunningReplica, command: KeyCommand, onWritten?: () => void): void {
+    const { timeline, reach } = this.#world
+    const { store: checker, raft } = machine.history
+    const lowestIndex = raft.committedIndex + (command.kind === 'get' ? 0 : 1)
+    const began = checker.endedAt
+    const what = `${command.kind} of ${command.path} at ${machine.name}`
+    const call: Call = { what, machine, replica, startMs: timeline.nowMs }
+    this.#waiting.add(call)
+    const timeMs = replica.nowMs()
+    if (command.kind !== 'get') this.#writes.set(timeMs, call)
+    const settle: Parameters<typeof submit>[2] = (settled) => {
+      if (!this.#waiting.delete(call)) violated('every call gets one answer', `${what} got two`)
+      if (settled.kind === 'applied') {
+        if (settled.index < lowestIndex || settled.index > raft.committedIndex)
+          violated('linearizability', `${what} takes effect at entry ${settled.index}, and began at ${lowestIndex}`)
+        checker.ended(what, command, began, settled.outcome)
+        onWritten?.()
+      } else if (settled.failure === 'no-space' && 'value' in command) checker.refused(command.value)
+      else if (settled.failure === 'timeout') {
+        call.failure = settled.failure
+        reach(`a call fails with ${settled.failure}`)
+      }
+    }
+    submit(replica, command, (settled) => this.#check(() => settle(settled)))
+  }
+
+  /** Checks that a member does not forward a write whose client was told that it failed. */
+  forwarded(name: string, proposals: readonly Uint8Array[]): void {
+    for (const data of proposals) {
+      const call = this.#writes.get(timeOf(data))
+      if (call?.failure !== undefined && call.machine.name === name)
+        violated('a failed write stays failed', `${call.what} is forwarded after it has failed with ${call.failure}`)
+    }
+  }
+
+  /** Checks that a leader does not append a write that is past its deadline. */
+  appended(name: string, entries: readonly Entry[]): void {
+    const { nowMs } = this.#world.timeline
+    for (const { kind, data } of entries) {
+      const call = kind === 'command' ? this.#writes.get(timeOf(data)) : undefined
+      if (call === undefined) continue
+      if (nowMs - call.startMs > appendAgeMsMax)
+        violated('no late write', `${name} appends ${call.what} after ${(nowMs - call.startMs).toFixed(0)} ms`)
+    }
+  }
+
+  #draw({ store }: RunningReplica, deadlineMs: number | undefined): KeyCommand {
     const world = this.#world
     const path = `/1/${world.pick(keys)}`
     // Some values span several sectors, so that a write can tear within them.
@@ -77,10 +130,9 @@ export class Clients {
     return { kind: 'compare-and-swap', ...written, compare }
   }
 
-  /** Checks that every call was answered, except calls to processes that have ended. */
-  end(): void {
-    for (const { what, machine, replica } of this.#waiting) {
-      if (machine.replica === replica) broken('every call gets one answer', `${what} got none`)
-    }
+  /** Describes a call that a running member has not answered yet. */
+  findUnanswered(): string | undefined {
+    const call = [...this.#waiting].find(({ machine, replica }) => machine.member?.replica === replica)
+    return call && `${call.what} gets no answer`
   }
 }

@@ -2,93 +2,121 @@
 import type { Part } from '@cluster/replica/parts'
 import {
   allSurvives,
-  createMemoryDisk,
   type DiskFault,
   type DiskOperation,
   type MemoryDisk,
   nothingSurvives,
   type Survival,
 } from '@cluster/testing/memory-disk'
-import type { World } from '@cluster/testing/sim'
-import { type AsyncDisk, openLog, type Recovered } from '@cluster/wal'
+import { violated, type World } from '@cluster/testing/sim'
+import type { AsyncDisk, Recovered } from '@cluster/wal'
+import { openLogOn, type Volume } from './volume.ts'
 
-export const directory = '/data/store'
 const sectorBytes = 512
 
 export type MachineDiskOptions = {
-  readonly id: string
+  readonly name: string
   readonly world: World
   /** Must end the process at once. */
   readonly crash: (when: string) => void
   /** Called at random operations, to check the state that a power cut would leave. */
   readonly audit: () => void
+  /** Called when a snapshot file has become durable. */
+  readonly onSnapshotStored: () => void
 }
 
 export class MachineDisk {
   readonly #options: MachineDiskOptions
-  #disk = createMemoryDisk(['/data'])
+  #volume: Volume
   #isFull = false
-  /** The disk has given this process an error, so the process may end. */
+  /** The disk has given this process an error, so the process may exit. */
   hasFailed = false
 
-  constructor(options: MachineDiskOptions) {
+  constructor(volume: Volume, options: MachineDiskOptions) {
     this.#options = options
-    this.#mount(this.#disk)
+    this.#volume = volume
+    this.mount(volume)
+  }
+
+  get volume(): Volume {
+    return this.#volume
   }
 
   get isFull(): boolean {
     return this.#isFull
   }
 
-  set isFull(isFull: boolean) {
-    this.#isFull = isFull
-    this.#disk.capacityBytes = isFull ? 0 : Number.POSITIVE_INFINITY
+  /** Replaces the volume while the member is down, and returns the previous one. */
+  mount(volume: Volume): Volume {
+    const previous = this.#volume
+    this.#volume = volume
+    this.loseProcess()
+    return previous
   }
 
-  openLog(monotonicMs: () => number, disk = this.#disk): ReturnType<typeof openLog> {
-    const { id, world } = this.#options
-    return openLog({
-      disk,
-      directory,
-      identity: { clusterId: 'c1', memberId: id, extra: '' },
-      segmentSizeBytes: 16 * 1024,
-      randomBytes: (count) => Uint8Array.from({ length: count }, () => Math.floor(world.random.next() * 256)),
-      monotonicMs,
-    })
+  fill(durationMs: number): void {
+    const { name, world } = this.#options
+    world.say(`the disk of ${name} is full`)
+    this.#isFull = true
+    this.#volume.disk.capacityBytes = 0
+    world.timeline.after(durationMs, () => this.free())
   }
 
-  /** The state that a restart would recover if the power failed now. The running machine is not affected. */
-  afterPowerCut(): Recovered {
-    return this.openLog(() => 0, this.#disk.crash(this.#drawSurvival())).recovered
+  free(): void {
+    if (this.#isFull) this.#options.world.say(`the disk of ${this.#options.name} has space again`)
+    this.#isFull = false
+    this.#volume.disk.capacityBytes = Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * Recovers a copy of the disk as a power cut would leave it now. The copy's log must then take one more entry, and
+   * have it after a second power cut.
+   *
+   * @param check returns the last position of the recovered log
+   */
+  audit(check: (recovered: Recovered) => { readonly index: number; readonly term: number }): void {
+    const { name, world } = this.#options
+    const noIdentity = { clusterId: '0', memberId: '0', extra: '' }
+    const copy = this.#volume.disk.crash(this.#drawSurvival())
+    const { log, recovered } = openLogOn(copy, world, noIdentity)
+    const last = check(recovered)
+    if (last.index !== recovered.snapshot?.index && !world.chance(0.1)) return
+    const next = { index: last.index + 1, term: last.term, kind: 0, data: new Uint8Array(1) }
+    log.append({ entries: [next] })
+    log.sync()
+    const found = [...openLogOn(copy.crash(nothingSurvives), world, noIdentity).recovered.entries].at(-1)
+    if (found?.index !== next.index || found.kind !== next.kind)
+      violated('a recovered log can be continued', `${name} would lose entry ${next.index}`)
   }
 
   losePower(): void {
-    this.#mount(this.#disk.crash(this.#drawSurvival()))
+    this.#use(this.#volume.disk.crash(this.#drawSurvival()))
   }
 
   /** Simulates a process crash. The next process sees unflushed writes, but a later power cut can still lose them. */
   loseProcess(): void {
-    this.#mount(this.#disk.fork())
+    this.#use(this.#volume.disk.fork())
   }
 
-  #mount(disk: MemoryDisk): void {
-    this.#disk = disk
-    this.isFull = this.#isFull
+  #use(disk: MemoryDisk): void {
+    this.#volume.disk = disk
     this.hasFailed = false
-    disk.onOperation = (operation) => (disk === this.#disk ? this.#faultOf(operation) : { kind: 'power-cut' })
+    disk.capacityBytes = this.#isFull ? 0 : Number.POSITIVE_INFINITY
+    disk.onOperation = (operation) => (disk === this.#volume.disk ? this.#faultOf(operation) : { kind: 'power-cut' })
   }
 
   #faultOf({ kind, path, lengthBytes }: DiskOperation): DiskFault | undefined {
-    const { id, world, crash, audit } = this.#options
+    const { name, world, crash, audit } = this.#options
     // Directory operations are rare and the most error-prone, so they get more faults.
     const weight = kind === 'write' ? 0.2 : kind === 'sync' ? 1 : 3
-    if (world.chance(0.006 * weight)) audit()
+    if (world.chance(0.004 * weight)) audit()
     if (!world.chance(0.005 * weight * world.faults.tornWrites)) return undefined
     if (world.chance(0.7)) {
       crash(` before the ${kind} of ${path}`)
       return { kind: 'power-cut' }
     }
-    world.say(`the disk of ${id} fails at the ${kind} of ${path}`)
+    world.say(`the disk of ${name} fails at the ${kind} of ${path}`)
+    world.reach(`a ${kind} fails`)
     this.hasFailed = true
     return kind === 'write' ? { kind: 'short-write', bytes: lengthBytes >> 1 } : { kind: 'error', code: 'EIO' }
   }
@@ -108,8 +136,8 @@ export class MachineDisk {
 
   /** The disk for snapshots. Its writes are asynchronous, so other work runs between them. */
   forSnapshots(after: (ms: number, run: () => void) => void): AsyncDisk {
-    const { world } = this.#options
-    const disk = this.#disk
+    const { world, onSnapshotStored } = this.#options
+    const { disk } = this.#volume
     const later = async <Result>(change: () => Result): Promise<Result> => {
       await new Promise<void>((resolve) => after(world.faults.flushMs * world.random.next(), resolve))
       return change()
@@ -127,7 +155,10 @@ export class MachineDisk {
       rename: (from, to) => later(() => disk.rename(from, to)),
       unlink: (path) => later(() => disk.unlink(path)),
       mkdir: (path) => later(() => disk.mkdir(path)),
-      syncDirectory: (path) => later(() => disk.syncDirectory(path)),
+      syncDirectory: async (path) => {
+        await later(() => disk.syncDirectory(path))
+        onSnapshotStored()
+      },
       list: async (path) => disk.list(path),
       stat: async (path) => disk.stat(path),
     }

@@ -1,7 +1,7 @@
 /** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
 import type { Replica } from '@cluster/kv-server/one-thread'
 import type { Command, Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
-import { broken } from '@cluster/testing/sim'
+import { violated } from '@cluster/testing/sim'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
 
@@ -28,10 +28,11 @@ export class StoreChecker {
   }[] = []
   readonly #refused: string[] = []
   /** The earliest virtual time at which each value may expire. */
-  readonly #promised = new Map<string, number>()
+  readonly #expiries = new Map<string, number>()
   /** The store index after the latest completed operation. No later operation may see a lower one. */
   #endedAt = 0
 
+  #incarnation: string | undefined
   readonly #nowMs: () => number
 
   constructor(nowMs: () => number) {
@@ -46,9 +47,25 @@ export class StoreChecker {
     return this.#events.size
   }
 
+  /** A checker for a history that shares this one's events up to `storeIndex`. */
+  fork(storeIndex: number): StoreChecker {
+    const fork = new StoreChecker(this.#nowMs)
+    for (const [index, known] of this.#events) if (index <= storeIndex) fork.#events.set(index, known)
+    for (const [value, index] of this.#written) if (index <= storeIndex) fork.#written.set(value, index)
+    fork.#refused.push(...this.#refused)
+    fork.#endedAt = storeIndex
+    return fork
+  }
+
+  checkIncarnation(id: string, incarnation: string | undefined): void {
+    this.#incarnation ??= incarnation
+    if ((incarnation ?? this.#incarnation) !== this.#incarnation)
+      violated('a history has one incarnation', `${id} has ${incarnation}, others have ${this.#incarnation}`)
+  }
+
   /** Records that a value must not expire within `ttlMs`. */
-  promised(value: string, ttlMs: number): void {
-    this.#promised.set(value, this.#nowMs() + ttlMs)
+  expiresAfter(value: string, ttlMs: number): void {
+    this.#expiries.set(value, this.#nowMs() + ttlMs)
   }
 
   /** A client was told that this value was not written. */
@@ -56,17 +73,11 @@ export class StoreChecker {
     this.#refused.push(value)
   }
 
-  /** A member that serves again has everything that was answered before it started. */
-  serves(id: string, index: number, endedAtStart: number): void {
-    if (index >= endedAtStart) return
-    broken('members serve when they have caught up', `${id} serves at ${index}, and started at ${endedAtStart}`)
-  }
-
   /** Linearizability: an operation takes effect between its call and its answer. */
   ended(what: string, command: KeyCommand, began: number, outcome: Outcome): void {
     const index = outcome.kind === 'changed' ? outcome.event.index : outcome.index
     const isSeen = outcome.kind === 'changed' ? index > began : index >= began
-    if (!isSeen) broken('operations see what ended before them', `${what} saw the store at ${index}, not at ${began}`)
+    if (!isSeen) violated('linearizability', `${what} saw the store at ${index}, not at ${began}`)
     this.#endedAt = Math.max(this.#endedAt, index)
     if (outcome.kind === 'changed') this.heard(what, outcome.event)
     this.#answers.push({
@@ -81,18 +92,19 @@ export class StoreChecker {
     const text = textOf(event)
     const known = this.#events.get(event.index)
     if (known !== undefined) {
-      if (known.text !== text) broken('all tell the same history', `${who} has ${text}, others have ${known.text}`)
+      if (known.text !== text)
+        violated('all members report the same events', `${who} has ${text}, others have ${known.text}`)
       return
     }
     this.#events.set(event.index, { event, text })
     const { action, node, previous } = event
-    const promisedMs = action === 'expire' ? this.#promised.get(previous?.value ?? '') : undefined
-    if (promisedMs !== undefined && this.#nowMs() < promisedMs) {
-      broken('nothing ends before its time', `${text}, ${(promisedMs - this.#nowMs()).toFixed(0)} ms early`)
+    const earliestMs = action === 'expire' ? this.#expiries.get(previous?.value ?? '') : undefined
+    if (earliestMs !== undefined && this.#nowMs() < earliestMs) {
+      violated('no key expires early', `${text}, ${(earliestMs - this.#nowMs()).toFixed(0)} ms early`)
     }
     if (node?.value === undefined) return
     const before = this.#written.get(node.value)
-    if (before !== undefined) broken('a write takes effect once', `${text}, and at ${before}`)
+    if (before !== undefined) violated('a write takes effect once', `${text}, and at ${before}`)
     this.#written.set(node.value, event.index)
   }
 
@@ -102,7 +114,7 @@ export class StoreChecker {
     const known = this.#states.get(appliedIndex)
     if (known === undefined) this.#states.set(appliedIndex, { id, text })
     else if (known.text !== text) {
-      broken(
+      violated(
         'all members have the same state',
         `after entry ${appliedIndex} ${id} has ${text}, ${known.id} ${known.text}`,
       )
@@ -115,7 +127,7 @@ export class StoreChecker {
     const heard = new Set(indexes)
     for (const [index, { text }] of this.#events) {
       if (index < fromIndex || index > toIndex || heard.has(index)) continue
-      broken('watchers hear everything', `${who} heard of ${fromIndex} to ${toIndex}, and not of ${text}`)
+      violated('a watcher misses no event', `${who} got ${fromIndex} to ${toIndex}, but not ${text}`)
     }
   }
 
@@ -128,15 +140,14 @@ export class StoreChecker {
       changes.findLast((event) => event.index <= index && event.path === path)?.node?.value
     for (const event of changes) {
       const before = valueAt(event.path, event.index - 1)
-      if (event.previous?.value !== before)
-        broken('nothing that was written is lost', `${textOf(event)}, after ${before}`)
+      if (event.previous?.value !== before) violated('no write is lost', `${textOf(event)}, after ${before}`)
     }
     for (const { what, command, index, answer } of this.#answers) {
       const expected = rightAnswer(command, valueAt(command.path, index))
       if (answer !== expected)
-        broken('answers fit what is there', `${what} at ${index} gave ${answer}, not ${expected}`)
+        violated('answers match the model', `${what} at ${index} gave ${answer}, not ${expected}`)
     }
-    for (const value of this.#refused) if (this.#written.has(value)) broken('a refused write has no effect', value)
+    for (const value of this.#refused) if (this.#written.has(value)) violated('a refused write has no effect', value)
   }
 }
 

@@ -1,6 +1,6 @@
-/** A client that watches everything, and goes on at another member when its own is gone. */
+/** A client that watches everything, and can resume at another member. */
 import type { Store, StoreEvent, Watcher } from '@cluster/kv-store/v2'
-import { broken } from '@cluster/testing/sim'
+import { violated } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
 import type { StoreChecker } from './store-checker.ts'
 
@@ -22,8 +22,8 @@ export class Watch {
 
   /** Watches at this member from now on. */
   resume(machine: Machine): void {
-    const { replica } = machine
-    if (replica === undefined) return
+    const replica = machine.member?.replica
+    if (replica === undefined || machine.history.store !== this.#checker) return
     const { store } = replica
     this.#watcher?.close()
     for (;;) {
@@ -48,7 +48,7 @@ export class Watch {
     const watching = store.watch('/1', options, (watcher) => {
       this.#take(watcher.take())
       // A snapshot has replaced the store. The missed events are in the history, or no longer available.
-      if (watcher.isOverrun) this.#soon(() => this.resume(machine))
+      if (watcher.isOverrun) this.#soon(() => machine.member?.replica?.store === store && this.resume(machine))
     })
     if (watching.kind === 'refused') return undefined
     this.#take(watching.watcher.take())
@@ -59,7 +59,7 @@ export class Watch {
     for (const event of events) {
       const last = this.#heard.at(-1) ?? 0
       if (event.index <= last)
-        broken('watchers hear everything once', `${this.#who} heard ${event.index} after ${last}`)
+        violated('a watcher gets each event once', `${this.#who} heard ${event.index} after ${last}`)
       this.#checker.heard(this.#who, event)
       this.#heard.push(event.index)
     }

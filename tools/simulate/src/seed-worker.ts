@@ -8,24 +8,24 @@ export type SeedRange = { readonly first: number; readonly count: number }
 export type RangeResult = SeedRange & {
   readonly entries: number
   /** The first seed that violated an invariant. */
-  readonly broken: { readonly seed: number; readonly outcome: SimOutcome } | undefined
+  readonly failed: { readonly seed: number; readonly outcome: SimOutcome } | undefined
 }
 
-parentPort?.on('message', async ({ first, count }: SeedRange) => parentPort?.postMessage(await live(first, count)))
+parentPort?.on('message', async ({ first, count }: SeedRange) => parentPort?.postMessage(await runRange(first, count)))
 
 /** Every fourth seed simulates the whole store, which takes longer. The others simulate only consensus. */
-const lifeOf = async (seed: number, options?: SimOptions): Promise<SimOutcome> =>
+const runSeed = async (seed: number, options?: SimOptions): Promise<SimOutcome> =>
   seed % 4 === 0 ? simulateStore(seed, options) : simulate(seed, options)
 
-async function live(first: number, count: number): Promise<RangeResult> {
+async function runRange(first: number, count: number): Promise<RangeResult> {
   let entries = 0
   for (let seed = first; seed < first + count; seed += 1) {
-    const outcome = await lifeOf(seed)
+    const outcome = await runSeed(seed)
     entries += outcome.entries
     // Reruns the seed with every message in the transcript. The run is deterministic.
-    if (outcome.broken !== undefined) {
-      return { first, count, entries, broken: { seed, outcome: await lifeOf(seed, { isDetailed: true }) } }
+    if (outcome.violation !== undefined) {
+      return { first, count, entries, failed: { seed, outcome: await runSeed(seed, { isDetailed: true }) } }
     }
   }
-  return { first, count, entries, broken: undefined }
+  return { first, count, entries, failed: undefined }
 }

@@ -1,0 +1,32 @@
+/**
+ * One line of committed entries, with the checkers for it. A cluster has one history until an operator forces a new
+ * cluster, restores a backup, or lets members found the cluster again. Every data directory belongs to one history.
+ */
+import { Checker, type World } from '@cluster/testing/sim'
+import { StoreChecker } from './store-checker.ts'
+import type { Watch } from './watch.ts'
+
+export class History {
+  readonly raft = new Checker()
+  readonly store: StoreChecker
+  readonly watches: Watch[] = []
+  /** The members whose addition is committed. */
+  readonly added = new Set<string>()
+  /** The members whose removal is committed, with the index of that entry. */
+  readonly removed = new Map<string, number>()
+  readonly #world: World
+
+  constructor(world: World, store = new StoreChecker(() => world.timeline.nowMs)) {
+    this.#world = world
+    this.store = store
+  }
+
+  get position(): { readonly index: number; readonly storeIndex: number } {
+    return { index: this.raft.committedIndex, storeIndex: this.store.endedAt }
+  }
+
+  /** A history that must contain this one up to `storeIndex`. Later writes may be lost, which the operator accepts. */
+  fork(storeIndex: number): History {
+    return new History(this.#world, this.store.fork(storeIndex))
+  }
+}

@@ -1,0 +1,58 @@
+/** The lifetime of a simulated process: its timers wait while it is paused, and do nothing once it has ended. */
+import type { World } from '@cluster/testing/sim'
+
+/** The simulated duration of one event loop turn. Without it, virtual time would not advance. */
+const turnMs = 0.02
+
+export class Process {
+  readonly #world: World
+  #isAlive = true
+  /** The callbacks that became due during a pause; undefined if the process is not paused. */
+  #missed: (() => void)[] | undefined
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  get isAlive(): boolean {
+    return this.#isAlive
+  }
+
+  get isPaused(): boolean {
+    return this.#missed !== undefined
+  }
+
+  /** Runs a callback now, or at the end of the pause. */
+  run(callback: () => void): void {
+    if (!this.#isAlive) return
+    if (this.#missed === undefined) callback()
+    else this.#missed.push(callback)
+  }
+
+  /** Returns a function that cancels the call. */
+  readonly after = (ms: number, callback: () => void): (() => void) => {
+    let isCancelled = false
+    const fire = (): void => {
+      if (isCancelled || !this.#isAlive) return
+      if (this.#missed === undefined) callback()
+      else this.#missed.push(fire)
+    }
+    this.#world.timeline.after(Math.max(ms, turnMs), fire)
+    return () => {
+      isCancelled = true
+    }
+  }
+
+  pause(durationMs: number): void {
+    const missed: (() => void)[] = []
+    this.#missed = missed
+    this.#world.timeline.after(durationMs, () => {
+      this.#missed = undefined
+      for (const callback of missed) this.run(callback)
+    })
+  }
+
+  end(): void {
+    this.#isAlive = false
+  }
+}

@@ -1,0 +1,330 @@
+/**
+ * What an operator does during a run. Each scenario states what the store still guarantees, and leaves the cluster in a
+ * state from which it must recover. The run's random faults continue, except where a guarantee needs them suspended.
+ */
+import { violated } from '@cluster/testing/sim'
+import type { Machine } from './machine.ts'
+import { peerUrlOf } from './network.ts'
+import type { Operator } from './operator.ts'
+import { Process } from './process.ts'
+import { backupOf, copyOf, emptyVolume, type Volume } from './volume.ts'
+
+export type Scenario = {
+  /** The scenario's share of the runs, relative to the others. */
+  readonly weight: number
+  /** The possible numbers of founding members. Default: as the seed draws it. */
+  readonly founders?: readonly number[]
+  readonly run: (operator: Operator) => Promise<void>
+}
+
+export const scenarios = {
+  'membership-changes': { weight: 16, run: changeMembers },
+  'emptied-disk': { weight: 2, founders: [1, 3, 3, 5], run: emptyOneDisk },
+  'emptied-first-member': { weight: 1, founders: [1], run: emptyFirstMember },
+  'double-founding': { weight: 2, founders: [3, 3, 5], run: foundTwice },
+  'swapped-disks': { weight: 1, founders: [1, 2, 3], run: swapDisks },
+  'old-copy': { weight: 2, founders: [3, 3, 5], run: rollBackDisk },
+  restore: { weight: 2, founders: [1, 3], run: restoreBackup },
+  'force-after-loss': { weight: 3, founders: [2, 3, 3, 5], run: forceAfterLoss },
+  'force-by-mistake': { weight: 2, founders: [3, 3, 5], run: forceByMistake },
+  'wrong-clock': { weight: 2, founders: [3, 3, 5], run: bootWithWrongClock },
+  'unsafe-removal': { weight: 1, founders: [3, 5], run: removeHealthyMember },
+} as const satisfies Record<string, Scenario>
+
+export type ScenarioName = keyof typeof scenarios
+
+/** Adds and removes members at random, from the founding on. A request may time out, and still take effect. */
+async function changeMembers(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const machinesMax = Math.max(5, world.drawn.founders + 1)
+  /** Machines with two requests are never removed, because the second could then add a member that does not run. */
+  const addedTwice = new Set<Machine>()
+  let removing: string | undefined
+  world.inject(world.drawn.changeEveryMs, () => {
+    const at = operator.anyMember()
+    if (at === undefined) return
+    if (cluster.machines.length < machinesMax && world.chance(0.5)) {
+      const machine = cluster.install({})
+      operator.join(machine)
+      operator.requestAddition(at, machine)
+      if (!world.chance(0.4)) return
+      addedTwice.add(machine)
+      // A member ID contains the second of the request, so a retry at a lagging member asks for another ID.
+      world.timeline.after(world.pick([0, 1_000]), () => operator.requestAddition(operator.anyMember(), machine))
+      return
+    }
+    if (removing === undefined || cluster.history.removed.has(removing)) {
+      // If one of two voters is removed and the other misses the commit, that one needs --force-new-cluster.
+      const candidates = cluster.members.filter((machine) => !addedTwice.has(machine))
+      if ((cluster.history.raft.latest?.configuration.voters.length ?? 0) < 3 || candidates.length === 0) return
+      removing = world.pick(candidates).id
+    }
+    operator.request(at, { method: 'DELETE', path: `/${removing}` })
+  })
+  await operator.sleep(4_000)
+  if (world.chance(0.2)) addWebServer(operator)
+  await operator.sleep(16_000)
+}
+
+/** Adds a learner at the URL of an unrelated server that answers every request with 409 or 410. No member may exit. */
+function addWebServer(operator: Operator): void {
+  const { cluster, world } = operator
+  cluster.network.listen({
+    host: 'web',
+    process: new Process(world),
+    view: () => undefined,
+    history: () => undefined,
+    hasData: () => false,
+    receive: () => ({ kind: 'refuse', status: world.pick([409, 410]), reason: 'Gone' }),
+    answer: () => undefined,
+  })
+  operator.requestAddition(operator.anyMember(), { name: 'web' }, true)
+}
+
+/** Grows the cluster to at least this size, runs it under faults for a while, and lets it settle. */
+async function prepare(operator: Operator, size: number): Promise<readonly Machine[]> {
+  await operator.settle()
+  while (operator.cluster.members.length < size) {
+    await operator.add()
+    await operator.settle()
+  }
+  await operator.withFaults(4_000)
+  return operator.cluster.members
+}
+
+/** Starts a member with an empty disk. It must exit without having taken part, and the cluster loses nothing. */
+async function emptyDisk(operator: Operator, machine: Machine): Promise<void> {
+  const { cluster, world } = operator
+  const { id } = machine
+  machine.stop()
+  const original = machine.disk.mount(emptyVolume(cluster.newHistory()))
+  world.say(`the disk of ${machine.name} is empty`)
+  machine.allowedExits = ['kv-server/lost-log', 'replica/refounded']
+  machine.start()
+  await operator.waitForExit(machine)
+  if (world.chance(0.5)) await operator.replace(machine, id)
+  else remount(machine, original)
+  await operator.withFaults(6_000)
+}
+
+function remount(machine: Machine, volume: Volume): void {
+  machine.stop()
+  machine.environment.world.say(`${machine.name} gets its own disk back`)
+  machine.disk.mount(volume)
+  machine.allowedExits = []
+  machine.start()
+}
+
+async function emptyOneDisk(operator: Operator): Promise<void> {
+  await emptyDisk(operator, operator.world.pick(await prepare(operator, 3)))
+}
+
+/** The first member of a grown cluster has settings that name only itself, so it founds a cluster with the same IDs. */
+async function emptyFirstMember(operator: Operator): Promise<void> {
+  const [first] = await prepare(operator, 3)
+  if (first !== undefined) await emptyDisk(operator, first)
+}
+
+/**
+ * A majority starts with empty disks while the others are down, and founds the cluster again. When the others return,
+ * the two histories must not mix, and the members with the old data must keep running.
+ */
+async function foundTwice(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  const emptied = members.slice(0, (members.length + 1) / 2)
+  for (const machine of members) machine.stop()
+  const second = cluster.newHistory()
+  world.say(`the disks of ${emptied.map(({ name }) => name).join(', ')} are empty`)
+  const originals = emptied.map((machine) => ({ machine, volume: machine.disk.mount(emptyVolume(second)) }))
+  for (const machine of emptied) {
+    machine.allowedExits = ['kv-server/lost-log', 'replica/refounded']
+    machine.start()
+  }
+  // In some runs the others return before the second history has a command, and so an incarnation.
+  const delayMs = world.chance(0.5) ? 50 * world.random.next() : 3_000
+  await operator.waitFor(() => (second.raft.terms > 0 ? undefined : 'the empty members elect no leader'))
+  await operator.sleep(delayMs)
+  for (const machine of members) if (!emptied.includes(machine)) machine.start()
+  await operator.sleep(4_000)
+  for (const machine of emptied) machine.stop()
+  for (const { machine, volume } of originals) remount(machine, volume)
+  await operator.withFaults(5_000)
+}
+
+/** Two members get each other's disk. Both must refuse to start, and work again with their own. */
+async function swapDisks(operator: Operator): Promise<void> {
+  const members = await prepare(operator, 2)
+  const one = operator.world.pick(members)
+  const other = operator.world.pick(members.filter((machine) => machine !== one))
+  for (const machine of [one, other]) machine.stop()
+  operator.world.say(`${one.name} and ${other.name} swap their disks`)
+  one.disk.mount(other.disk.mount(one.disk.volume))
+  for (const machine of [one, other]) {
+    machine.allowedExits = ['kv-server/other-member']
+    machine.start()
+  }
+  for (const machine of [one, other]) await operator.waitForExit(machine)
+  const volume = one.disk.volume
+  remount(one, other.disk.volume)
+  remount(other, volume)
+  await operator.withFaults(8_000)
+}
+
+/**
+ * A follower is set back to an old copy of its disk, as by a VM snapshot. A peer can refuse it only if it has seen and
+ * recorded a later state (docs/formats/peer.md), so the scenario waits for that. Then the follower must exit, and nothing
+ * may be lost.
+ */
+async function rollBackDisk(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const machine = world.pick(members.filter((one) => one !== cluster.leader))
+  const copy = copyOf(machine.disk.volume)
+  const copiedIndex = cluster.history.raft.diskOf(machine.id)?.lastIndex ?? 0
+  await operator.waitFor(
+    () => ((machine.replica?.appliedIndex ?? 0) > copiedIndex ? undefined : `${machine.name} applies nothing`),
+    () => cluster.clients.burst(machine, 12),
+  )
+  // Its peers record the new index, and write that down within five seconds.
+  await operator.sleep(6_500)
+  machine.stop()
+  world.say(`${machine.name} gets an old copy of its disk`)
+  // The copy counts as a history of its own, so any vote or acknowledgement that its peers accept is a violation.
+  const latest = machine.disk.mount({ ...copy, history: cluster.newHistory(), isOutdated: true })
+  machine.allowedExits = ['kv-server/lost-log']
+  machine.start()
+  await operator.withFaults(1_000)
+  await operator.waitForExit(machine)
+  if (world.chance(0.5)) await operator.replace(machine)
+  else remount(machine, latest)
+  await operator.withFaults(3_000)
+}
+
+/** After a forced start: grows the cluster again, and restarts its first member with the flag still set or removed. */
+async function regrow(operator: Operator, survivor: Machine): Promise<void> {
+  const { world } = operator
+  if (world.chance(0.4)) survivor.settings = { ...survivor.settings, isForcedNewCluster: false }
+  if (world.chance(0.5)) survivor.crash(0)
+  for (let left = world.pick([1, 2]); left > 0; left -= 1) await operator.add()
+  await operator.withFaults(3_000)
+  if (survivor.settings.isForcedNewCluster === true) world.reach('a member restarts with the flag left on')
+  survivor.crash(world.downMs())
+  await operator.withFaults(3_000)
+}
+
+/**
+ * Restores a backup of a member on its own machine while the others keep running. The new cluster must have everything
+ * that this member had applied before the backup. The old members must neither mix with it nor exit.
+ */
+async function restoreBackup(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 1)
+  const machine = world.pick(members)
+  machine.member?.noteStoreIndex()
+  const backup = await backupOf(machine.disk.volume, world)
+  await operator.withFaults(2_000)
+  machine.stop()
+  world.say(`${machine.name} is restored from its backup`)
+  machine.disk.mount(backup)
+  if (!(await operator.force(machine))) violated('a backup can be restored', `${machine.name} refuses`)
+  cluster.history = machine.history
+  const peerUrl = peerUrlOf(machine.name)
+  await operator.waitFor(
+    () => (machine.member?.view?.members[0]?.peerUrls[0] === peerUrl ? undefined : 'the peer URL is not updated'),
+    () => operator.request(operator.anyMember(), { method: 'PUT', path: `/${machine.id}`, peerUrl }),
+  )
+  await regrow(operator, machine)
+  for (const other of members) if (other !== machine) other.stop()
+}
+
+/**
+ * All members but one are lost, and the survivor is forced. It must keep everything that it had applied; writes that
+ * only the others had are lost. Members that return later must not mix with it, and must not be told to delete data.
+ */
+async function forceAfterLoss(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 2)
+  const variant = world.pick(['plain', 'pending-change', 'removed'] as const)
+  const survivor = (variant === 'pending-change' ? cluster.leader : undefined) ?? world.pick(members)
+  const lost = members.filter((machine) => machine !== survivor)
+  if (variant === 'removed' && members.length >= 3) {
+    await operator.remove(survivor.id)
+    await operator.sleep(200)
+    world.reach('a removed member is forced')
+  }
+  for (const machine of lost) machine.stop()
+  if (variant === 'pending-change' && survivor.replica?.status.isLeader === true) {
+    operator.requestAddition(survivor, { name: 'never-started' }, false)
+    await operator.sleep(200)
+    world.reach('a member is forced with an uncommitted membership change')
+  }
+  if (!(await operator.force(survivor))) violated('a survivor can be forced', `${survivor.name} refuses`)
+  cluster.history = survivor.history
+  for (const machine of lost) {
+    machine.allowedExits = ['kv-server/removed']
+    if (world.chance(0.6)) machine.start()
+  }
+  await regrow(operator, survivor)
+  for (const machine of lost) machine.stop()
+}
+
+/**
+ * Forces one member of a healthy cluster. It must refuse while it reaches the others. If a partition hides them, it
+ * becomes a cluster of its own, and the majority must go on unharmed when the partition ends.
+ */
+async function forceByMistake(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const machine = world.pick(members.filter((one) => one !== cluster.leader))
+  if (world.chance(0.5)) world.isolate([machine.name], cluster.names, 1_000)
+  if (await operator.force(machine)) {
+    await operator.sleep(4_000)
+    await operator.replace(machine)
+  } else {
+    machine.settings = { ...machine.settings, isForcedNewCluster: false }
+    machine.mayForce = false
+    machine.start()
+  }
+  await operator.withFaults(8_000)
+}
+
+/** All members stop, and a minority boots with a wrong clock. The cluster time must be that of the majority. */
+async function bootWithWrongClock(operator: Operator): Promise<void> {
+  const { world } = operator
+  const members = await prepare(operator, 3)
+  const wrong = members.slice(0, members.length >> 1)
+  for (const skewMs of [world.pick([60_000, 3e10]), world.pick([-3e10, 3e10])]) {
+    // If a voter is missing for five seconds, the earlier reading wins. So a clock that is behind needs all of them.
+    if (skewMs < 0) await operator.settle()
+    for (const machine of members) machine.stop()
+    await operator.sleep(skewMs < 0 ? 10_000 : 1_000)
+    for (const machine of wrong) machine.bootSkewMs = skewMs
+    world.say(`the clocks of ${wrong.map(({ name }) => name).join(', ')} are off by ${skewMs} ms`)
+    for (const machine of members) {
+      machine.start()
+      await operator.sleep(machine === members.at(-2) ? 3_000 * world.random.next() : 0)
+    }
+    await operator.settle()
+    world.reach('all members start with a wrong clock among them')
+    if (skewMs > 0) await operator.withFaults(4_000)
+  }
+}
+
+/** With as many members down as the cluster tolerates, the removal of a healthy one must be refused. */
+async function removeHealthyMember(operator: Operator): Promise<void> {
+  const { world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const [down, healthy] = [members.slice(0, members.length >> 1), members.slice(members.length >> 1)]
+  for (const machine of down) machine.stop()
+  await operator.sleep(7_000)
+  operator.request(world.pick(healthy), { method: 'DELETE', path: `/${world.pick(healthy).id}` }, (status) => {
+    if (status !== 409) violated('a removal that costs the majority is refused', `the answer is ${status}`)
+  })
+  await operator.sleep(500)
+  for (const machine of down) await operator.replace(machine)
+  await operator.withFaults(3_000)
+}
