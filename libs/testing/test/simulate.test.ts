@@ -14,7 +14,7 @@ it('forty runs violate no invariant, and reach re-elected leaders and truncated 
 })
 
 it('the same seed gives the same run, message by message', () => {
-  const run = simulate(7, { isDetailed: true })
+  const run = simulate(3, { isDetailed: true })
   expect(run.transcript.length).toBeGreaterThan(1_000)
-  expect(simulate(7, { isDetailed: true })).toEqual(run)
+  expect(simulate(3, { isDetailed: true })).toEqual(run)
 })

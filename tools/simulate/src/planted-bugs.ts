@@ -600,10 +600,10 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: '2 * down.length <= remaining.length',
   },
   {
-    name: 'url-added-twice',
-    about: 'the leader does not check whether a peer URL is in use',
+    name: 'stale-change-admitted',
+    about: 'the leader accepts a change that was checked against an older membership',
     file: 'libs/replica/src/consensus/membership.ts',
-    find: ' && findUrlOwner(requested, listed) === undefined',
+    find: 'checkedIndex >= this.#lastChangeIndex && ',
     replace: '',
   },
   {
@@ -612,6 +612,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: forwarding,
     find: 'proposalTimeOf(data) >= cutoffMs && ',
     replace: '',
+  },
+  {
+    name: 'aborted-write-forwarded',
+    about: 'a write is forwarded after its caller has aborted it',
+    file: 'libs/replica/src/apply/proposals.ts',
+    find: '      this.#options.pipeline.withdrawn.add(number)\n      this.tell(',
+    replace: '      this.tell(',
   },
   {
     name: 'old-term-proposals',

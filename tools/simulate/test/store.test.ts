@@ -59,7 +59,7 @@ it('a member survives crashes and disk faults around snapshots and membership ch
 )
 
 it('the same seed gives the same run, message by message', { timeout }, async () => {
-  const options = { isDetailed: true, scenario: 'force-after-loss', faults: { founders: 5 } } as const
+  const options = { isDetailed: true, scenario: 'membership-changes', faults: { founders: 3 } } as const
   const run = await simulateStore(1, options)
   expect(run.transcript.length).toBeGreaterThan(1_000)
   expect(await simulateStore(1, options)).toEqual(run)

@@ -38,17 +38,19 @@ export class Clients {
     this.#check = check
   }
 
-  /** Sends random operations to a member. Some writes have a TTL. */
+  /** Sends random operations to a member. Some writes have a TTL, and some clients abort their call. */
   burst(machine: Machine, count: number): void {
     const world = this.#world
     const { replica } = machine
     if (replica === undefined) return
+    const isAlone = count === 1 && !this.#writes.has(replica.nowMs())
     for (let left = count; left > 0; left -= 1) {
       const ttlMs = world.chance(0.3) ? 4_000 * world.random.next() : undefined
       const command = this.#draw(replica, ttlMs === undefined ? undefined : replica.nowMs() + ttlMs)
       // The member that writes the key and the one that expires it may each be up to 0.75 s off.
       if (ttlMs !== undefined && 'value' in command) machine.history.store.expiresAfter(command.value, ttlMs - 1_500)
-      this.#submit(machine, replica, command)
+      const abortMs = isAlone && world.chance(0.08) ? 1_500 * world.random.next() ** 2 : undefined
+      this.#submit(machine, replica, command, { abortMs })
     }
   }
 
@@ -63,10 +65,15 @@ export class Clients {
       deadlineMs: undefined,
       isRefresh: false,
     } as const
-    this.#submit(machine, machine.replica, command, onWritten)
+    this.#submit(machine, machine.replica, command, { onWritten })
   }
 
-  #submit(machine: Machine, replica: RunningReplica, command: KeyCommand, onWritten?: () => void): void {
+  #submit(
+    machine: Machine,
+    replica: RunningReplica,
+    command: KeyCommand,
+    { abortMs, onWritten }: { readonly abortMs?: number | undefined; readonly onWritten?: () => void },
+  ): void {
     const { timeline, reach } = this.#world
     const { store: checker, raft } = machine.history
     const lowestIndex = raft.committedIndex + (command.kind === 'get' ? 0 : 1)
@@ -76,6 +83,8 @@ export class Clients {
     this.#waiting.add(call)
     const timeMs = replica.nowMs()
     if (command.kind !== 'get') this.#writes.set(timeMs, call)
+    const controller = abortMs === undefined ? undefined : new AbortController()
+    if (abortMs !== undefined) machine.member?.process.after(abortMs, () => controller?.abort('the client gives up'))
     const settle: Parameters<typeof submit>[2] = (settled) => {
       if (!this.#waiting.delete(call)) violated('every call gets one answer', `${what} got two`)
       if (settled.kind === 'applied') {
@@ -84,12 +93,12 @@ export class Clients {
         checker.ended(what, command, began, settled.outcome)
         onWritten?.()
       } else if (settled.failure === 'no-space' && 'value' in command) checker.refused(command.value)
-      else if (settled.failure === 'timeout') {
+      else if (settled.failure === 'timeout' || settled.failure === 'aborted') {
         call.failure = settled.failure
         reach(`a call fails with ${settled.failure}`)
       }
     }
-    submit(replica, command, (settled) => this.#check(() => settle(settled)))
+    submit(replica, command, (settled) => this.#check(() => settle(settled)), controller?.signal)
   }
 
   /** Checks that a member does not forward a write whose client was told that it failed. */

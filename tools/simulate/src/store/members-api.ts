@@ -28,6 +28,7 @@ export function requestMembers(
     headers: () => [],
     body: Buffer.from(peerUrl === undefined ? '' : JSON.stringify({ peerURLs: [peerUrl] })),
     isBodyCut: false,
+    isGone: false,
     peer: { kind: 'tcp', address: '127.0.0.1', port: 1 },
     respond: (status, _head, body) => onResponse(status, String(body)),
     stream: () => violated('the members API answers at once', `${method} ${target} opens a stream`),
