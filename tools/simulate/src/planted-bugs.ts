@@ -523,11 +523,11 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'if (this.#written.term === this.#latest.term && this.#written.votedFor === this.#latest.votedFor) return',
   },
   {
-    name: 'cluster-id-unchecked',
-    about: 'the handshake accepts a member of another cluster',
+    name: 'addressee-unchecked',
+    about: 'the handshake accepts a stream for the member that had this address before',
     file: handshake,
-    find: "if (headers['x-cluster'] !== clusterId) {",
-    replace: "if (headers['x-cluster'] === undefined) {",
+    find: "if (headers['x-to'] !== self) return {",
+    replace: 'if (false) return {',
   },
   {
     name: 'incarnation-unchecked',

@@ -30,6 +30,7 @@ it.each<[string, ScenarioName, string]>([
   ['a member of a working cluster is not forced', 'force-by-mistake', 'a member exits with replica/cluster-alive'],
   ['one wrong clock does not set the time', 'wrong-clock', 'all members start with a wrong clock among them'],
   ['a removal that costs the majority is refused', 'unsafe-removal', 'the members API answers a DELETE with 409'],
+  ['a write that waited in a socket past its deadline is refused', 'stalled-stream', 'a call fails with timeout'],
 ])('%s', { timeout }, (_, scenario, situation) => reach([situation], { scenario }))
 
 it('a member survives crashes and disk faults around snapshots and membership changes', { timeout }, () =>
@@ -59,8 +60,8 @@ it('a member survives crashes and disk faults around snapshots and membership ch
 )
 
 it('the same seed gives the same run, message by message', { timeout }, async () => {
-  const options = { isDetailed: true, scenario: 'membership-changes', faults: { founders: 3 } } as const
-  const run = await simulateStore(1, options)
+  const options = { isDetailed: true, scenario: 'stalled-stream' } as const
+  const run = await simulateStore(2, options)
   expect(run.transcript.length).toBeGreaterThan(1_000)
-  expect(await simulateStore(1, options)).toEqual(run)
+  expect(await simulateStore(2, options)).toEqual(run)
 })

@@ -151,7 +151,7 @@ export class World {
 
   /** Asymmetric partition: the machine receives messages, but its own are dropped. */
   mute(id: string, machines: readonly string[], durationMs: number): void {
-    this.say(`all messages from ${id} are dropped`)
+    this.say(`messages from ${id} to ${machines.join(', ')} are dropped`)
     const pairs = machines.map((other) => `${id} ${other}`)
     this.#cutFor(id, pairs, durationMs)
   }

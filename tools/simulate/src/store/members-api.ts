@@ -18,7 +18,6 @@ export function requestMembers(
   const handle = createMembersPart({
     replica,
     authorizer: { isEnabled: false, check: (_, __, decide) => decide('allowed'), holdRights: () => () => true },
-    hasPeerPort: true,
   })
   const target = `/v2/members${path}`
   const exchange: Parameters<typeof handle>[0] = {

@@ -168,6 +168,6 @@ async function* chunksOf(text: string): AsyncIterable<Uint8Array> {
 
 function checkForeignFrame(client: Endpoint, server: Endpoint, frame: Uint8Array): void {
   const { type } = decodePeerMessage(frame)
-  if (server.hasData() && decisiveTypes.includes(type))
-    violated('two histories never mix', `${server.host} accepts a ${type} from ${client.host}`)
+  if (server.hasData() && (client.hasData() || decisiveTypes.includes(type)))
+    violated('two histories never mix', `${server.host} accepts ${type} from ${client.host}`)
 }

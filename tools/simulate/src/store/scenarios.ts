@@ -3,6 +3,7 @@
  * state from which it must recover. The run's random faults continue, except where a guarantee needs them suspended.
  */
 import { violated } from '@cluster/testing/sim'
+import { proposalTimeoutMs } from './clients.ts'
 import type { Machine } from './machine.ts'
 import { peerUrlOf } from './network.ts'
 import type { Operator } from './operator.ts'
@@ -29,6 +30,7 @@ export const scenarios = {
   'force-by-mistake': { weight: 2, founders: [3, 3, 5], run: forceByMistake },
   'wrong-clock': { weight: 2, founders: [3, 3, 5], run: bootWithWrongClock },
   'unsafe-removal': { weight: 1, founders: [3, 5], run: removeHealthyMember },
+  'stalled-stream': { weight: 2, founders: [3], run: stallStream },
 } as const satisfies Record<string, Scenario>
 
 export type ScenarioName = keyof typeof scenarios
@@ -46,11 +48,10 @@ async function changeMembers(operator: Operator): Promise<void> {
     if (cluster.machines.length < machinesMax && world.chance(0.5)) {
       const machine = cluster.install({})
       operator.join(machine)
-      operator.requestAddition(at, machine)
-      if (!world.chance(0.4)) return
-      addedTwice.add(machine)
-      // A member ID contains the second of the request, so a retry at a lagging member asks for another ID.
-      world.timeline.after(world.pick([0, 1_000]), () => operator.requestAddition(operator.anyMember(), machine))
+      if (world.chance(0.4)) {
+        addedTwice.add(machine)
+        requestAdditionTwice(operator, at, machine)
+      } else operator.requestAddition(at, machine)
       return
     }
     if (removing === undefined || cluster.history.removed.has(removing)) {
@@ -62,15 +63,28 @@ async function changeMembers(operator: Operator): Promise<void> {
     operator.request(at, { method: 'DELETE', path: `/${removing}` })
   })
   await operator.sleep(4_000)
-  if (world.chance(0.2)) addWebServer(operator)
+  if (world.chance(0.2)) {
+    startWebServer(operator, 'web')
+    operator.requestAddition(operator.anyMember(), { name: 'web' }, true)
+  }
   await operator.sleep(16_000)
 }
 
-/** Adds a learner at the URL of an unrelated server that answers every request with 409 or 410. No member may exit. */
-function addWebServer(operator: Operator): void {
+/** A member ID contains the second of the request, so a retry at a lagging member asks for another ID at the same URL. */
+function requestAdditionTwice(operator: Operator, lagging: Machine, machine: Machine): void {
   const { cluster, world } = operator
+  world.timeline.after(1_000 - (((lagging.replica?.nowMs() ?? 0) + 150) % 1_000), () => {
+    const { leader } = cluster
+    if (leader !== undefined) world.mute(leader.name, [lagging.name], 500)
+    operator.requestAddition(leader, machine)
+    world.timeline.after(300, () => operator.requestAddition(lagging, machine))
+  })
+}
+
+/** An unrelated server at a peer URL answers every request with 409 or 410. No member may exit because of it. */
+function startWebServer({ cluster, world }: Operator, host: string): void {
   cluster.network.listen({
-    host: 'web',
+    host,
     process: new Process(world),
     view: () => undefined,
     history: () => undefined,
@@ -78,7 +92,6 @@ function addWebServer(operator: Operator): void {
     receive: () => ({ kind: 'refuse', status: world.pick([409, 410]), reason: 'Gone' }),
     answer: () => undefined,
   })
-  operator.requestAddition(operator.anyMember(), { name: 'web' }, true)
 }
 
 /** Grows the cluster to at least this size, runs it under faults for a while, and lets it settle. */
@@ -313,7 +326,10 @@ async function bootWithWrongClock(operator: Operator): Promise<void> {
   }
 }
 
-/** With as many members down as the cluster tolerates, the removal of a healthy one must be refused. */
+/**
+ * With as many members down as the cluster tolerates, the removal of a healthy one must be refused. Before
+ * the dead members are replaced, their addresses go to a web server.
+ */
 async function removeHealthyMember(operator: Operator): Promise<void> {
   const { world } = operator
   const members = await prepare(operator, 3)
@@ -325,6 +341,33 @@ async function removeHealthyMember(operator: Operator): Promise<void> {
     if (status !== 409) violated('a removal that costs the majority is refused', `the answer is ${status}`)
   })
   await operator.sleep(500)
+  for (const { name } of down) startWebServer(operator, name)
+  world.pick(healthy).crash(0)
+  await operator.sleep(1_000)
   for (const machine of down) await operator.replace(machine)
+  await operator.withFaults(3_000)
+}
+
+/**
+ * A follower's forwarded writes wait in a socket buffer, either past their deadline, or while the leader is replaced and
+ * elected again. The leader must append none of them late, and none twice.
+ */
+async function stallStream(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const { leader } = cluster
+  const [follower, other] = members.filter((machine) => machine !== leader)
+  if (leader === undefined || follower === undefined || other === undefined) return
+  const isLong = world.chance(0.5)
+  const durationMs = isLong ? proposalTimeoutMs + 4_000 : 3_000
+  cluster.network.stall(follower.name, durationMs)
+  cluster.clients.burst(follower, 6)
+  for (const { id } of isLong ? [] : [other, leader]) {
+    world.timeline.after(id === other.id ? 200 : 1_200, () =>
+      cluster.tellLeaders((raft) => raft.transferLeadership(id)),
+    )
+  }
+  await operator.sleep(durationMs + 200)
   await operator.withFaults(3_000)
 }
