@@ -12,7 +12,7 @@ import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Settings } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
-export type Host = {
+type Host = {
   /** Text of /etc/machine-id; `undefined` when there is none. */
   readonly machineId: () => Promise<string | undefined>
   /** The user's home directory. */

@@ -11,7 +11,7 @@ import { inspectDirectory } from './data-directory.ts'
 import { failed } from './failure.ts'
 import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
 
-export type CopyOptions = {
+type CopyOptions = {
   readonly from: string
   /** Must not exist, or be empty. */
   readonly to: string
@@ -46,10 +46,8 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
   const inspection = inspectDirectory(from)
   const damage = inspection.findings.find(({ severity }) => severity === 'error')
   if (damage !== undefined) {
-    throw failed(
-      `${damage.path} is damaged at byte ${damage.offset}: ${damage.what}`,
-      'a copy would be damaged too: restore an older backup',
-    )
+    const hint = 'a copy would be damaged too: restore an older backup'
+    throw failed(`${damage.path} is damaged at byte ${damage.offset}: ${damage.what}`, hint)
   }
   const snapshot = inspection.snapshots.find(({ isWhole }) => isWhole)
   const { identity } = inspection
@@ -60,7 +58,7 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
     identity: { ...identity, ...newIdentity() },
     segmentSizeBytes,
   })
-  const copy = async (): Promise<boolean> => {
+  return await withLog(log, async () => {
     if (snapshot !== undefined) {
       if (!(await copySnapshot(from, to, snapshot))) return false
       log.release(snapshot, snapshot.index)
@@ -69,8 +67,7 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
       log.append({ entries, hardState: { term: inspection.hardState.term, votedFor: undefined, commit } })
       log.sync()
     })
-  }
-  return await withLog(log, copy)
+  })
 }
 
 async function copySnapshot(from: string, to: string, at: InspectedSnapshot): Promise<boolean> {

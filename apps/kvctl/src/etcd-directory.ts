@@ -61,11 +61,10 @@ function filesIn(folder: string, ending: string): readonly string[] {
 function newestSnapshot(folder: string): EtcdStore {
   for (const path of [...filesIn(folder, '.snap')].reverse()) {
     const file = readMessage(readFileSync(path))
-    const content = file === undefined ? undefined : bytesIn(file, 2)
-    if (file === undefined || content === undefined || crc32c(0, content) !== numberIn(file, 1)) continue
-    const state = readMessage(content)
-    const at = state === undefined ? undefined : readMessage(bytesIn(state, 2))
-    if (state === undefined || at === undefined) continue
+    const content = bytesIn(file, 2)
+    const state = file !== undefined && crc32c(0, content) === numberIn(file, 1) ? readMessage(content) : undefined
+    const at = state && readMessage(bytesIn(state, 2))
+    if (at === undefined) continue
     return { store: treeOf(path, bytesIn(state, 1)), index: numberIn(at, 2), term: numberIn(at, 3) }
   }
   return { store: createStore(), index: 0, term: 0 }
@@ -110,8 +109,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       if (length === 0) break
       const end = at + 8 + length
       const record = end > bytes.length ? undefined : readMessage(bytes.subarray(at + 8, end))
-      const data = record === undefined ? new Uint8Array(0) : bytesIn(record, 3)
-      const type = record === undefined ? 0 : numberIn(record, 1)
+      const [type, data] = [numberIn(record, 1), bytesIn(record, 3)]
       const expected = type === recordType.checksum ? checksum : crc32c(checksum, data)
       const found = record === undefined ? -1 : numberIn(record, 2)
       // The oldest remaining file continues the checksum of a file that was purged.
@@ -133,7 +131,6 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
 
 function put(entries: EtcdEntry[], data: Uint8Array, afterIndex: number): void {
   const message = readMessage(data)
-  if (message === undefined) return
   const index = numberIn(message, 3)
   if (index <= afterIndex) return
   while ((entries.at(-1)?.index ?? 0) >= index) entries.pop()

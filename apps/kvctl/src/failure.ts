@@ -166,7 +166,7 @@ export function describeUnreachable(endpoint: string, error: unknown): string {
   const { host, hostname } = new URL(endpoint)
   const cause = systemCause(error)
   const errno = cause === undefined ? '' : String(cause.code)
-  const place = cause?.address === undefined ? host : placeOf(cause.address, cause.port)
+  const place = typeof cause?.address === 'string' ? placeOf(cause.address, cause.port) : host
   switch (codeOf(error)) {
     case 'http/connection-refused':
     case 'http/unreachable':
@@ -186,20 +186,15 @@ export function describeUnreachable(endpoint: string, error: unknown): string {
   }
 }
 
-type SystemCause = { readonly code: unknown; readonly address?: string; readonly port?: number }
+type SystemCause = { readonly code: unknown; readonly address?: unknown; readonly port?: unknown }
 
 /** Finds the system error among the causes. If a name has several addresses, returns the first one's error. */
 function systemCause(error: unknown): SystemCause | undefined {
   if (error instanceof AggregateError && error.errors.length > 0) return systemCause(error.errors[0])
   if (!(error instanceof Error)) return undefined
   if (isClusterError(error)) return systemCause(error.cause)
-  if (!('code' in error)) return undefined
-  return {
-    code: error.code,
-    ...('address' in error && typeof error.address === 'string' ? { address: error.address } : {}),
-    ...('port' in error && typeof error.port === 'number' ? { port: error.port } : {}),
-  }
+  return 'code' in error ? error : undefined
 }
 
-const placeOf = (address: string, port: number | undefined): string =>
-  `${address.includes(':') ? `[${address}]` : address}${port === undefined ? '' : `:${port}`}`
+const placeOf = (address: string, port: unknown): string =>
+  `${address.includes(':') ? `[${address}]` : address}${typeof port === 'number' ? `:${port}` : ''}`

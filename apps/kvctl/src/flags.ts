@@ -11,13 +11,10 @@ import {
   type Flag,
   type FlagOptions,
   type FlagValues,
+  orExpected,
   stringFlag,
 } from '@cluster/cli'
 import { parseGoDuration, parseGoInteger, renderGoDuration } from '@cluster/go-text'
-import { err, ok, type Result } from '@cluster/prelude'
-
-const orExpected = <T>(value: T | undefined, expected: string): Result<T, string> =>
-  value === undefined ? err(`expected ${expected}`) : ok(value)
 
 /** A signed 64-bit integer in Go's syntax: `010` is 8, `0x10` is 16. */
 export const goIntegerFlag = (options: FlagOptions<bigint>): Flag<bigint> =>

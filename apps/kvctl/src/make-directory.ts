@@ -1,10 +1,11 @@
 /** Creates new data directories, for `backup` and `import --to`. */
+
 import { randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
-import type { Log, LogIdentity } from '@cluster/wal'
+import type { Log } from '@cluster/wal'
 import { failed } from './failure.ts'
 import { fileFailure } from './file-failure.ts'
 
@@ -41,26 +42,20 @@ async function refuseFilled(directory: string): Promise<void> {
 }
 
 /** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */
-export const newIdentity = (): Pick<LogIdentity, 'clusterId' | 'memberId'> => ({
-  clusterId: newId(),
-  memberId: newId(),
-})
+export const newIdentity = () => ({ clusterId: newId(), memberId: newId() })
 
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
 /** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
 export async function withLog<T>(log: Log, work: () => Promise<T>): Promise<T> {
-  let result: T
-  try {
-    result = await work()
-  } catch (error) {
+  const result = await work().catch((error: unknown) => {
     try {
       log.close()
     } catch {
       // Closing a log also fails after a write has failed; keep the first error.
     }
     throw error
-  }
+  })
   log.close()
   return result
 }

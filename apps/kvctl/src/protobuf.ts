@@ -9,7 +9,7 @@ export type Message = ReadonlyMap<number, bigint | Uint8Array>
 
 const wireType = { varint: 0, lengthDelimited: 2 } as const
 
-/** Undefined if the bytes are not a protobuf message. */
+/** Undefined if the bytes are not a protobuf message. The accessors below read that as a message without fields. */
 export function readMessage(bytes: Uint8Array): Message | undefined {
   const fields = new Map<number, bigint | Uint8Array>()
   const reader = protobuf.Reader.create(bytes)
@@ -31,16 +31,16 @@ export function readMessage(bytes: Uint8Array): Message | undefined {
 }
 
 /** A whole number; absent is 0. Beyond 2^53 it is not exact. */
-export const numberIn = (message: Message, field: number): number => Number(bigintIn(message, field))
+export const numberIn = (message: Message | undefined, field: number): number => Number(bigintIn(message, field))
 
 /** A whole number of up to 64 bits; absent is 0. */
-export function bigintIn(message: Message, field: number): bigint {
-  const value = message.get(field)
+export function bigintIn(message: Message | undefined, field: number): bigint {
+  const value = message?.get(field)
   return typeof value === 'bigint' ? value : 0n
 }
 
 /** Reads a bytes field; empty if the field is absent. */
-export function bytesIn(message: Message, field: number): Uint8Array {
-  const value = message.get(field)
+export function bytesIn(message: Message | undefined, field: number): Uint8Array {
+  const value = message?.get(field)
   return value instanceof Uint8Array ? value : new Uint8Array(0)
 }

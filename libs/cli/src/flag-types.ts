@@ -1,4 +1,5 @@
 /** Constructors for the common types of flags. */
+
 import { parseGoBoolean } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { parseDuration, renderDuration } from './duration.ts'
@@ -51,10 +52,11 @@ export const booleanFlag = (options: FlagOptions<boolean>): Flag<boolean> =>
     { placeholder: 'BOOLEAN', parse: parseBoolean, render: String, isSwitch: true },
   )
 
-function parseBoolean(text: string): Result<boolean, string> {
-  const value = parseGoBoolean(text)
-  return value === undefined ? err('expected true or false') : ok(value)
-}
+const parseBoolean = (text: string): Result<boolean, string> => orExpected(parseGoBoolean(text), 'true or false')
+
+/** Turns the `undefined` of a failed parse into a flag's error. */
+export const orExpected = <T>(value: T | undefined, expected: string): Result<T, string> =>
+  value === undefined ? err(`expected ${expected}`) : ok(value)
 
 /** A flag that takes one of a few words. With `default: undefined`, its value is absent unless the flag is given. */
 export function choiceFlag<const Choice extends string, const Default extends Choice | undefined = Choice>({
@@ -64,16 +66,10 @@ export function choiceFlag<const Choice extends string, const Default extends Ch
   readonly choices: readonly Choice[]
   readonly default: Default
 }): Flag<Choice | Default> {
-  const parse = (text: string): Result<Choice, string> => {
-    const choice = choices.find((one) => one === text)
-    return choice === undefined ? err(`expected one of ${choices.join(', ')}`) : ok(choice)
-  }
-  return defineFlag<Choice | Default>(options, {
-    placeholder: choices.join('|'),
-    parse,
-    render: (value) => value ?? '',
-    choices,
-  })
+  const find = (text: string): Choice | undefined => choices.find((one) => one === text)
+  const parse = (text: string): Result<Choice, string> => orExpected(find(text), `one of ${choices.join(', ')}`)
+  const placeholder = choices.join('|')
+  return defineFlag<Choice | Default>(options, { placeholder, parse, render: (value) => value ?? '', choices })
 }
 
 /** Inclusive bounds. */

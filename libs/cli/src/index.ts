@@ -35,11 +35,13 @@ export { type Progress, startProgress } from './progress.ts'
 export { readPassword } from './read-password.ts'
 export { runCommandLine } from './run.ts'
 export { type Paint, paintFor } from './terminal.ts'
+export { wrapText } from './wrap-text.ts'
 
 // Building blocks for daemons, for programs that imitate another program's command line, and for manual pages.
 
 export { builtInFlags, invocationOf, type LoadedCommand, loadAllCommands, loadCommand } from './command.ts'
 export { printError } from './exit.ts'
+export { orExpected } from './flag-types.ts'
 export {
   accumulate,
   describeSource,

@@ -28,26 +28,15 @@ export type Table = {
 }
 
 /** Writes a table to stdout in the given format. */
-export const printTable = (io: Io, form: OutputForm, table: Table): void => io.stdout.write(renderOutput(form, table))
-
-function renderOutput(form: OutputForm, { heading, rows, withoutHeading = false, json }: Table): string {
-  switch (form) {
-    case 'json':
-      return renderJson(json)
-    case 'plain':
-      return rows.map((row) => `${row.map(cellText).join('\t')}\n`).join('')
-    case 'table':
-      return renderTable(withoutHeading ? rows : [heading, ...rows])
-    default:
-      return form satisfies never
-  }
+export function printTable(io: Io, form: OutputForm, { heading, rows, withoutHeading = false, json }: Table): void {
+  if (form === 'json') printJson(io, json)
+  else if (form === 'plain') io.stdout.write(renderLines(rows.map((row) => row.map(cellText).join('\t'))))
+  else io.stdout.write(renderTable(withoutHeading ? rows : [heading, ...rows]))
 }
 
 /** Joins lines, each ended by a newline. An `undefined` line is left out. */
 export const renderLines = (lines: readonly (string | undefined)[]): string =>
   lines.map((line) => (line === undefined ? '' : `${line}\n`)).join('')
 
-const renderJson = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
-
 /** Writes a value to stdout as JSON, indented, with a newline at its end. */
-export const printJson = (io: Io, value: unknown): void => io.stdout.write(renderJson(value))
+export const printJson = (io: Io, value: unknown): void => io.stdout.write(`${JSON.stringify(value, undefined, 2)}\n`)

@@ -47,7 +47,8 @@ function typedLine(terminal: PasswordTerminal): Promise<string> {
     }
     const onCharacter = (character: string): void => {
       if (character === '\r' || character === '\n' || character === '\x04') finish(() => resolve(typed.join('')))
-      else if (character === '\x03') finish(() => reject(new Interrupted()))
+      else if (character === '\x03')
+        finish(() => reject(new DOMException('Ctrl-C at the password prompt', 'AbortError')))
       else if (character === '\x7f' || character === '\b') typed.pop()
       else if (character === '\x15') typed.length = 0
       else typed.push(character)
@@ -62,9 +63,4 @@ function typedLine(terminal: PasswordTerminal): Promise<string> {
     terminal.on('data', onData)
     terminal.resume()
   })
-}
-
-/** The user pressed Ctrl-C at the password prompt. */
-class Interrupted extends Error {
-  override readonly name = 'AbortError'
 }

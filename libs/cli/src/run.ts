@@ -1,4 +1,5 @@
 /** Runs a command line: from the arguments to an exit code. */
+
 import type { CommandLine } from './command.ts'
 import { exitCodes, isInterruption, printError } from './exit.ts'
 import type { Flags, FlagValues, ParsedFlags } from './flags.ts'
@@ -30,16 +31,9 @@ export async function runCommandLine<Context, Globals extends Flags>(
       return exitCodes.done
     case 'usage-error': {
       const { command, error } = parsed
-      const exitCode = printUsageError(
-        io,
-        error,
-        [line.program, ...(command ? [command.name] : []), '--help'].join(' '),
-      )
-      return (
-        (command !== undefined && 'run' in command ? command.usageExitCode : undefined) ??
-        line.usageExitCode ??
-        exitCode
-      )
+      const exitCode = printUsageError(io, error, `${line.program} ${command ? `${command.name} ` : ''}--help`)
+      const own = command !== undefined && 'run' in command ? command.usageExitCode : undefined
+      return own ?? line.usageExitCode ?? exitCode
     }
     case 'run':
       try {

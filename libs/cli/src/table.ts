@@ -17,7 +17,7 @@ const padding = 1
  */
 export function renderTable(cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(cellText))
-  const widths = rows.map((row) => row.slice(0, -1).map(() => 0))
+  const widths = rows.map((): number[] => [])
   const columns = rows.reduce((most, row) => Math.max(most, row.length), 0)
   for (let column = 0; column < columns - 1; column += 1) setColumnWidths(rows, widths, column)
   return rows.map((row, index) => renderRow(row, widths[index] ?? [])).join('')

@@ -69,6 +69,5 @@ function logicalLines(text: string): readonly { line: number; text: string }[] {
     lines.push(open)
     open = undefined
   }
-  if (open !== undefined) lines.push(open)
   return lines
 }

@@ -1,47 +1,30 @@
 /** Renders a daemon's `--help` from its declaration. */
+
+import { wrapText } from '@cluster/cli'
 import { type ConfigDeclaration, flagOf, snakeCase } from './config-declaration.ts'
 
 const indent = ' '.repeat(6)
-const width = 100
 
 export function renderHelp({ name, summary, options, environmentPrefix, defaultFile }: ConfigDeclaration): string {
-  const lines = [
-    `${name}: ${summary}`,
-    '',
-    `Usage: ${name} [--config FILE] [flags]`,
-    '',
-    `Each option can be given as a flag, as a variable of the environment (${environmentPrefix}…),`,
-    `or as a line key = "value" in ${defaultFile}; the first of these that is there counts.`,
-    '',
-  ]
-  for (const [optionName, option] of Object.entries(options)) {
+  const flags = Object.entries(options).map(([optionName, option]) => {
     const key = snakeCase(optionName)
-    const value = option.isSwitch ? '' : ` ${option.placeholder}`
     const initial = option.isSecret || option.defaultText === '' ? 'none' : option.defaultText
-    lines.push(`  ${flagOf(key)}${value}`)
-    lines.push(...wrap(option.help))
-    lines.push(`${indent}default ${initial} · ${environmentPrefix}${key.toUpperCase()} · ${key}`)
-  }
-  lines.push(
-    '  --config FILE',
-    `${indent}the configuration file`,
-    '  --version',
-    `${indent}print the version`,
-    '  --help',
-    `${indent}print this text`,
-  )
-  return `${lines.join('\n')}\n`
+    return (
+      entry(`${flagOf(key)}${option.isSwitch ? '' : ` ${option.placeholder}`}`, option.help) +
+      `${indent}default ${initial} · ${environmentPrefix}${key.toUpperCase()} · ${key}\n`
+    )
+  })
+  return [
+    `${name}: ${summary}\n\n`,
+    `Usage: ${name} [--config FILE] [flags]\n\n`,
+    `Each option can be given as a flag, as a variable of the environment (${environmentPrefix}…),\n`,
+    `or as a line key = "value" in ${defaultFile}; the first of these that is there counts.\n\n`,
+    ...flags,
+    entry('--config FILE', 'the configuration file'),
+    entry('--version', 'print the version'),
+    entry('--help', 'print this text'),
+  ].join('')
 }
 
-function wrap(text: string): readonly string[] {
-  const lines: string[] = []
-  let line = indent
-  for (const word of text.split(/\s+/)) {
-    if (line !== indent && line.length + word.length + 1 > width) {
-      lines.push(line)
-      line = indent
-    }
-    line += line === indent ? word : ` ${word}`
-  }
-  return [...lines, line]
-}
+const entry = (flag: string, help: string): string =>
+  `  ${flag}\n${wrapText(help.replaceAll(/\s+/g, ' '), { width: 100, indent })}`

@@ -17,7 +17,7 @@ import {
 } from '@cluster/cli'
 import { nearestWord } from '@cluster/prelude'
 import { type ConfigDeclaration, type ConfigInput, flagOf, snakeCase } from './config-declaration.ts'
-import { type FileEntry, parseConfigFile } from './config-file.ts'
+import { type FileProblem, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'
 import { DaemonError } from './errors.ts'
 
@@ -49,23 +49,27 @@ export async function readConfig<Options extends Flags>(
   if (flags.print === 'help') return { kind: 'print', text: renderHelp(declaration) }
   if (flags.print === 'version') return { kind: 'print', text: `${name} version ${version}\n` }
 
-  const problems: string[] = []
-  const warnings: string[] = []
   const path = flags.file ?? defaultFile
   const text = await readConfigText(path, flags.file === undefined)
-  const entries = new Map<string, FileEntry>()
-  if (text !== undefined) {
-    const file = parseConfigFile(text)
-    for (const { line, message } of file.problems) problems.push(`${path}:${line}: ${message}`)
-    for (const { line, message } of file.warnings) warnings.push(`${path}:${line}: ${message}`)
-    for (const entry of file.entries) entries.set(entry.key, entry)
-  }
+  const file = parseConfigFile(text ?? '')
+  const located = ({ line, message }: FileProblem): string => `${path}:${line}: ${message}`
+  const [problems, warnings] = [file.problems.map(located), file.warnings.map(located)]
+  const entries = new Map(file.entries.map((entry) => [entry.key, entry]))
 
   const given = new Map<string, FlagSetting>()
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
+  /** Finds the layer with the highest precedence that sets an option. `text` is absent for a bare key in the file. */
+  const choose = (key: string): { readonly source: FlagSource; readonly text: string | undefined } | undefined => {
+    if (flags.values.has(key)) return { source: { kind: 'flag', flag: flagOf(key) }, text: flags.values.get(key) }
+    const variable = environmentPrefix + key.toUpperCase()
+    // As in fleet, an empty variable counts as set.
+    if (environment[variable] !== undefined)
+      return { source: { kind: 'environment', variable }, text: environment[variable] }
+    const entry = entries.get(key)
+    return entry && { source: { kind: 'file', path, line: entry.line }, text: entry.value }
+  }
   for (const [key, optionName] of keys) {
-    const option = options[optionName]
-    const found = choose(key, { flags: flags.values, environment, environmentPrefix, entries, path })
+    const [option, found] = [options[optionName], choose(key)]
     if (option === undefined || found === undefined) continue
     const place = describeSource(found.source)
     const { source, text = option.isSwitch ? 'true' : undefined } = found
@@ -102,17 +106,14 @@ export async function readConfig<Options extends Flags>(
 }
 
 type Arguments = {
-  readonly values: ReadonlyMap<string, { readonly flag: string; readonly text: string }>
+  readonly values: ReadonlyMap<string, string>
   readonly file: string | undefined
   readonly print: 'help' | 'version' | undefined
 }
 
 /** Scans the arguments in Go's syntax. `_` and `-` in a flag's name are equivalent. */
-function readArguments<Options extends Flags>(
-  { name, options, argumentHint }: ConfigDeclaration<Options>,
-  argv: readonly string[],
-): Arguments {
-  const values = new Map<string, { flag: string; text: string }>()
+function readArguments({ name, options, argumentHint }: ConfigDeclaration, argv: readonly string[]): Arguments {
+  const values = new Map<string, string>()
   const byKey = new Map(Object.entries(options).map(([optionName, option]) => [snakeCase(optionName), option]))
   const keyOf = (flag: string): string => flag.replaceAll('-', '_').toLowerCase()
   const hint = `${name} --help lists every flag`
@@ -127,11 +128,8 @@ function readArguments<Options extends Flags>(
     if (word.kind === 'operand' || word.kind === 'malformed') {
       const first = word.kind === 'operand' ? word.text : word.typed
       if (first === 'version' || first === 'help') return { values, file, print: first }
-      throw new DaemonError(
-        'daemon/unexpected-argument',
-        `${name} takes no arguments, found ${JSON.stringify(first)}`,
-        { hint: argumentHint ?? hint },
-      )
+      const message = `${name} takes no arguments, found ${JSON.stringify(first)}`
+      throw new DaemonError('daemon/unexpected-argument', message, { hint: argumentHint ?? hint })
     }
     const key = keyOf(word.name)
     if (word.kind === 'unknown') {
@@ -144,32 +142,9 @@ function readArguments<Options extends Flags>(
     if (key === 'help' || key === 'h') return { values, file, print: 'help' }
     if (key === 'version') return { values, file, print: 'version' }
     if (key === 'config') file = word.text
-    else values.set(key, { flag: flagOf(key), text: word.text })
+    else values.set(key, word.text)
   }
   return { values, file, print: undefined }
-}
-
-type Layers = {
-  readonly flags: Arguments['values']
-  readonly environment: ConfigInput['environment']
-  readonly environmentPrefix: string
-  readonly entries: ReadonlyMap<string, FileEntry>
-  readonly path: string
-}
-
-/** Finds the layer with the highest precedence that sets an option. `text` is absent for a bare key in the file. */
-function choose(
-  key: string,
-  layers: Layers,
-): { readonly source: FlagSource; readonly text: string | undefined } | undefined {
-  const flag = layers.flags.get(key)
-  if (flag !== undefined) return { source: { kind: 'flag', flag: flag.flag }, text: flag.text }
-  const variable = layers.environmentPrefix + key.toUpperCase()
-  // As in fleet, an empty variable counts as set.
-  const inEnvironment = layers.environment[variable]
-  if (inEnvironment !== undefined) return { source: { kind: 'environment', variable }, text: inEnvironment }
-  const entry = layers.entries.get(key)
-  return entry && { source: { kind: 'file', path: layers.path, line: entry.line }, text: entry.value }
 }
 
 async function readConfigText(path: string, isOptional: boolean): Promise<string | undefined> {

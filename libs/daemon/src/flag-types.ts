@@ -1,18 +1,15 @@
 /** Types of flags that only daemons need. The common ones are in `@cluster/cli`. */
-import { defineFlag, type Flag, type FlagOptions } from '@cluster/cli'
+import { defineFlag, type Flag, type FlagOptions, stringFlag } from '@cluster/cli'
 import { err, ok } from '@cluster/prelude'
 import { Secret } from './secret.ts'
 
 /** A file system path. The empty string means none. */
 export const pathFlag = (options: FlagOptions<string>): Flag<string> =>
-  defineFlag(
-    { default: '', ...options },
-    {
-      placeholder: 'PATH',
-      parse: (text) => (text.includes('\0') ? err('a path has no NUL') : ok(text)),
-      render: (value) => value,
-    },
-  )
+  stringFlag({
+    placeholder: 'PATH',
+    ...options,
+    validate: (text) => (text.includes('\0') ? 'a path has no NUL' : options.validate?.(text)),
+  })
 
 /** A value that logs, errors and help never show. */
 export const secretFlag = (options: Omit<FlagOptions<Secret>, 'default'>): Flag<Secret> =>
@@ -33,18 +30,11 @@ export const secretFlag = (options: Omit<FlagOptions<Secret>, 'default'>): Flag<
 export const quotedListFlag = (options: FlagOptions<readonly string[]>): Flag<readonly string[]> =>
   defineFlag<readonly string[]>(
     { default: [], ...options },
-    {
-      placeholder: 'A,B,…',
-      parse: (text) =>
-        ok(
-          text
-            .split(',')
-            .map((item) => item.replace(/^[\s[\]"]+/, '').replace(/[\s[\]"]+$/, ''))
-            .filter((item) => item !== ''),
-        ),
-      render: (value) => value.join(','),
-    },
+    { placeholder: 'A,B,…', parse: (text) => ok(splitQuoted(text)), render: (value) => value.join(',') },
   )
+
+const splitQuoted = (text: string): readonly string[] =>
+  text.split(',').flatMap((item) => item.replace(/^[\s[\]"]+/, '').replace(/[\s[\]"]+$/, '') || [])
 
 /** Comma-separated `key=value` pairs, trimmed. If a key repeats, the last value wins. */
 export const mapFlag = (options: FlagOptions<ReadonlyMap<string, string>>): Flag<ReadonlyMap<string, string>> =>

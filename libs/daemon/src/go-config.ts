@@ -14,6 +14,7 @@ import {
   goSyntax,
   type ParsedFlags,
   scanArguments,
+  variableName,
   withDefaults,
 } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
@@ -116,7 +117,6 @@ export function readGoConfig<Options extends Flags>(
     else given.set(found.name, { value: accumulate(option, given.get(found.name)?.value, value.value), source })
   }
 
-  const others = new Set([...ignored.keys()].map(variableForm))
   for (const [variable, text] of Object.entries(environment).sort(([one], [other]) => (one < other ? -1 : 1))) {
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
@@ -128,10 +128,10 @@ export function readGoConfig<Options extends Flags>(
       void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
-      else if (others.has(variableForm(flag))) remark('ignored-variable')
+      else if (ignored.has(flag)) remark('ignored-variable')
       else {
         const suggestion = nearestWord(flag, known.keys())
-        remark('unknown-variable', suggestion && environmentPrefix + variableForm(suggestion))
+        remark('unknown-variable', suggestion && variableName(environmentPrefix, suggestion))
       }
     } else if (given.has(found.name)) remark('shadowed-variable')
     else {
@@ -146,5 +146,3 @@ export function readGoConfig<Options extends Flags>(
   }
   return { kind: 'run', ...withDefaults(options, given), remarks }
 }
-
-const variableForm = (flag: string): string => flag.toUpperCase().replaceAll('-', '_')

@@ -1,5 +1,5 @@
 /** Implements the Logger port on stderr: JSON through pino, or text lines for a terminal or the journal. */
-import type { Logger } from '@cluster/prelude'
+import type { LogFields, Logger } from '@cluster/prelude'
 import { oneLine, renderLogFields } from './log-line.ts'
 import { printableFields } from './printable.ts'
 
@@ -27,59 +27,36 @@ export type LoggerOptions = {
   readonly write?: (line: string) => void
 }
 
-const toStandardError = (line: string): void => {
-  process.stderr.write(line)
-}
-
 /** Creates a logger. pino adds at least 10 ms to start-up, so it is loaded only for JSON. */
-export async function createLogger({
-  name,
-  level,
-  format,
-  write = toStandardError,
-}: LoggerOptions): Promise<LeveledLogger> {
-  return format === 'json' ? jsonLogger(name, level, write) : lineLogger(level, format, write)
-}
-
-async function jsonLogger(name: string, level: LogLevel, write: (line: string) => void): Promise<LeveledLogger> {
-  const { pino } = await import('pino')
-  const logger = pino({ name, level, base: { name }, formatters: { level: (label) => ({ level: label }) } }, { write })
-  const at =
-    (label: LogLevel): Logger['info'] =>
-    (message, fields = {}) => {
-      if (logger.isLevelEnabled(label)) logger[label](printableFields(fields), message)
-    }
-  return {
-    debug: at('debug'),
-    info: at('info'),
-    warn: at('warn'),
-    error: at('error'),
-    setLevel: (next) => {
-      logger.level = next
-    },
-  }
-}
-
-const syslogPriority: Readonly<Record<LogLevel, number>> = { debug: 7, info: 6, warn: 4, error: 3 }
-
-function lineLogger(level: LogLevel, format: LogFormat, write: (line: string) => void): LeveledLogger {
+export async function createLogger(options: LoggerOptions): Promise<LeveledLogger> {
+  const { name, level, format, write = (line) => void process.stderr.write(line) } = options
+  const emit = format === 'json' ? await jsonEmitter(name, write) : lineEmitter(format, write)
   let lowest = logLevels.indexOf(level)
   const at =
     (label: LogLevel): Logger['info'] =>
     (message, fields = {}) => {
-      if (logLevels.indexOf(label) < lowest) return
-      const prefix = format === 'journal' ? `<${syslogPriority[label]}>` : ''
-      write(
-        `${prefix}${label.toUpperCase().padEnd(5)} ${oneLine(message)}${renderLogFields(printableFields(fields))}\n`,
-      )
+      if (logLevels.indexOf(label) >= lowest) emit(label, message, printableFields(fields))
     }
-  return {
-    debug: at('debug'),
-    info: at('info'),
-    warn: at('warn'),
-    error: at('error'),
-    setLevel: (next) => {
-      lowest = logLevels.indexOf(next)
-    },
+  const setLevel = (next: LogLevel): void => {
+    lowest = logLevels.indexOf(next)
   }
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), setLevel }
 }
+
+type Emitter = (level: LogLevel, message: string, fields: LogFields) => void
+
+async function jsonEmitter(name: string, write: (line: string) => void): Promise<Emitter> {
+  const { pino } = await import('pino')
+  const formatters = { level: (label: string) => ({ level: label }) }
+  const logger = pino({ name, level: 'debug', base: { name }, formatters }, { write })
+  return (level, message, fields) => logger[level](fields, message)
+}
+
+const syslogPriority: Readonly<Record<LogLevel, number>> = { debug: 7, info: 6, warn: 4, error: 3 }
+
+const lineEmitter =
+  (format: LogFormat, write: (line: string) => void): Emitter =>
+  (level, message, fields) => {
+    const prefix = format === 'journal' ? `<${syslogPriority[level]}>` : ''
+    write(`${prefix}${level.toUpperCase().padEnd(5)} ${oneLine(message)}${renderLogFields(fields)}\n`)
+  }

@@ -22,15 +22,12 @@ export async function createMetrics(): Promise<Metrics> {
   const registry = new client.Registry()
   const signatures = new Map<string, string>()
 
+  type MetricConfig = { name: string; help: string; labelNames: readonly string[]; registers: [typeof registry] }
+
   /** Adds validation and reuse by name to the constructor of one type of metric. */
   function declaring<Metric>(
     type: keyof Meter,
-    create: (config: {
-      name: string
-      help: string
-      labelNames: readonly string[]
-      registers: [typeof registry]
-    }) => Metric,
+    create: (config: MetricConfig) => Metric,
   ): (name: string, help: string, labelNames?: readonly string[]) => Metric {
     const metrics = new Map<string, Metric>()
     return (name, help, labelNames = []) => {

@@ -13,9 +13,7 @@ const sensitiveName = /(?:password|passphrase|passwd|secret|token|authorization|
 /**
  * Converts log fields to JSON-safe values. Never throws: an unprintable value becomes a marker such as `[circular]`.
  */
-export function printableFields(fields: LogFields): Readonly<Record<string, unknown>> {
-  return printableRecord(Object.entries(fields), 0, new Set())
-}
+export const printableFields = (fields: LogFields): LogFields => printableRecord(Object.entries(fields), 0, new Set())
 
 function printable(value: unknown, depth: number, above: ReadonlySet<object>): unknown {
   switch (typeof value) {
@@ -36,12 +34,10 @@ function printable(value: unknown, depth: number, above: ReadonlySet<object>): u
 }
 
 /** Rounds a measurement for a log: 30437.659287999995 → 30438, 0.12345 → 0.123. Integers are unchanged. */
-export const readableNumber = (value: number): number =>
-  Number.isInteger(value) || !Number.isFinite(value)
-    ? value
-    : Math.abs(value) >= 100
-      ? Math.round(value)
-      : Number(value.toPrecision(3))
+export function readableNumber(value: number): number {
+  if (Number.isInteger(value) || !Number.isFinite(value)) return value
+  return Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(3))
+}
 
 function printableObject(value: object, depth: number, above: ReadonlySet<object>): unknown {
   if (value instanceof Secret) return hidden
@@ -52,12 +48,7 @@ function printableObject(value: object, depth: number, above: ReadonlySet<object
   const inside = new Set(above).add(value)
   if (value instanceof Error) return printableError(value, depth, inside)
   if (ArrayBuffer.isView(value)) return `[${value.byteLength} bytes]`
-  if (value instanceof Map)
-    return printableRecord(
-      [...value].map(([key, item]) => [String(key), item]),
-      depth,
-      inside,
-    )
+  if (value instanceof Map) return printableRecord([...value], depth, inside)
   if (value instanceof Set || Array.isArray(value)) {
     const items = [...value]
     const shown = items.slice(0, itemsMax).map((item) => printable(item, depth + 1, inside))
@@ -67,13 +58,13 @@ function printableObject(value: object, depth: number, above: ReadonlySet<object
 }
 
 function printableRecord(
-  entries: readonly (readonly [string, unknown])[],
+  entries: readonly (readonly [unknown, unknown])[],
   depth: number,
   above: ReadonlySet<object>,
 ): Readonly<Record<string, unknown>> {
   const shown = entries.slice(0, itemsMax).map(([key, value]): [string, unknown] => {
-    const isHidden = sensitiveName.test(key) && value !== undefined && typeof value !== 'number'
-    return [key, isHidden ? hidden : printable(value, depth + 1, above)]
+    const isHidden = sensitiveName.test(String(key)) && value !== undefined && typeof value !== 'number'
+    return [String(key), isHidden ? hidden : printable(value, depth + 1, above)]
   })
   if (entries.length > itemsMax) shown.push(['more', entries.length - itemsMax])
   return Object.fromEntries(shown)

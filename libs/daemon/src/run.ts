@@ -38,9 +38,7 @@ export type DaemonOptions = {
 }
 
 /** The exit code for an error that ends a daemon: 2 for a usage error, otherwise 1. */
-export function exitCodeOf(error: unknown): number {
-  return isClusterError(error, 'daemon/usage') ? 2 : 1
-}
+export const exitCodeOf = (error: unknown): number => (isClusterError(error, 'daemon/usage') ? 2 : 1)
 
 /** Runs `main` to its end and sets the exit code of the process. Never rejects. */
 export async function runDaemon({

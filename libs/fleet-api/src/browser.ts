@@ -8,7 +8,7 @@ import { decodeWarnings } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { defaultConfigFile } from './defaults.ts'
-export { FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
+export { FleetApiError, type FleetApiErrorCode, isFleetApiError, isTransientError, orUnsupported } from './errors.ts'
 export { hasTakenOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {

@@ -2,10 +2,11 @@
  * The client of the fleet v1 API, for our daemon and the original one. Each route in `routes.ts` becomes a method;
  * this file only adds the few whose arguments or results differ from the route's.
  */
+
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetApiError } from './errors.ts'
-import { putUnit, setTargetState, type UnitChange } from './put-unit.ts'
+import { putUnit, type UnitChange } from './put-unit.ts'
 import type { InputOf, ReplyOf, Route } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
 import { type Routes, routes } from './routes.ts'
@@ -101,7 +102,9 @@ export function createFleetClient(
       return unit === 'no-such-unit' ? undefined : unit
     },
     putUnit: (name, change, signal) => putUnit(caller, name, change, signal),
-    setTargetState: (name, targetState, signal) => setTargetState(caller, name, targetState, signal),
+    async setTargetState(name, targetState, signal) {
+      await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
+    },
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
     // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (docs/rules/fleet.md trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],

@@ -1,8 +1,9 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
+
 import { type ClientTls, createHttpClient, errnoOf, type HttpClient, HttpError, readText } from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
-import { FleetApiError } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarnings } from './warning.ts'
 
@@ -98,31 +99,27 @@ const httpTransport =
 
 function asApiError(error: unknown, endpoint: FleetEndpoint, timeoutMs: number): unknown {
   if (!(error instanceof HttpError)) return error
+  const { text } = endpoint
+  const failed = (code: FleetApiErrorCode, message: string, hint?: string) =>
+    new FleetApiError(code, message, { hint, cause: error })
   switch (error.code) {
     case 'http/aborted':
-      return new FleetApiError('fleet-api/aborted', `the request to ${endpoint.text} was given up`, { cause: error })
+      return failed('fleet-api/aborted', `the request to ${text} was given up`)
     case 'http/timeout':
-    case 'http/connect-timeout':
-      return new FleetApiError(
-        'fleet-api/timeout',
-        `fleetd at ${endpoint.text} did not answer within ${timeoutMs} ms`,
-        {
-          hint: 'check that fleetd and its store are up; a change that was asked for may have happened or not',
-          cause: error,
-        },
-      )
+    case 'http/connect-timeout': {
+      const hint = 'check that fleetd and its store are up; a change that was asked for may have happened or not'
+      return failed('fleet-api/timeout', `fleetd at ${text} did not answer within ${timeoutMs} ms`, hint)
+    }
     case 'http/invalid-answer':
     case 'http/body-too-large':
     case 'http/bad-request':
-      return new FleetApiError('fleet-api/invalid-answer', `${endpoint.text} does not answer like a fleetd`, {
-        hint: `check that ${endpoint.text} is a fleetd`,
-        cause: error,
-      })
+      return failed(
+        'fleet-api/invalid-answer',
+        `${text} does not answer like a fleetd`,
+        `check that ${text} is a fleetd`,
+      )
     default:
-      return new FleetApiError('fleet-api/unreachable', `fleetd cannot be reached at ${endpoint.text}`, {
-        hint: remedyOf(error, endpoint),
-        cause: error,
-      })
+      return failed('fleet-api/unreachable', `fleetd cannot be reached at ${text}`, remedyOf(error, endpoint))
   }
 }
 

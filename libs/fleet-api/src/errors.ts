@@ -48,6 +48,10 @@ export class FleetApiError extends ClusterError<FleetApiErrorCode> {
   }
 }
 
+/** Whether the request may succeed if it is repeated, as while fleetd restarts or its store elects a leader. */
+export const isTransientError = (error: unknown): error is FleetApiError =>
+  isClusterError(error) && /^fleet-api\/(unreachable|timeout|unavailable|server-failed)$/.test(error.code)
+
 /** Whether the error is a `FleetApiError`. It checks the code, so it also works across two copies of this package. */
 export const isFleetApiError = (error: unknown): error is FleetApiError =>
   isClusterError(error) && error.code.startsWith('fleet-api/')

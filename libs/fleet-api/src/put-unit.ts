@@ -1,4 +1,5 @@
 /** `putUnit` of the client: chooses the route by the form of the content, and finds the template of an instance. */
+
 import type { TargetState } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import { FleetApiError, isFleetApiError } from './errors.ts'
@@ -38,15 +39,6 @@ export async function putUnit(
   }
 }
 
-export async function setTargetState(
-  caller: RouteCaller,
-  name: string,
-  targetState: TargetState,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
-}
-
 /** The original API has no error codes, and 409 has a second meaning on this route, so the message tells them apart. */
 const noContent = 'unit does not exist and options field empty'
 
@@ -58,12 +50,8 @@ async function putOptions(
 ): Promise<PutOutcome> {
   // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
   const headers = { Prefer: 'return=representation' }
-  const { status, body, warnings, decode } = await send(routes.putUnit, {
-    name,
-    input: { ...change, name },
-    headers,
-    signal,
-  })
+  const input = { ...change, name }
+  const { status, body, warnings, decode } = await send(routes.putUnit, { name, input, headers, signal })
   const outcome = status === 200 ? decode(routes.putUnit.reply, body) : undefined
   return outcome ?? { kind: status === 201 ? 'created' : 'updated', warnings }
 }

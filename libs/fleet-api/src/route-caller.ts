@@ -1,6 +1,7 @@
 /** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
+
 import { renderGoJson } from '@cluster/go-text'
-import { FleetApiError } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
 import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
@@ -127,33 +128,21 @@ const invalidAnswer = (place: string, endpoint: string, found: string, cause?: u
   new FleetApiError(
     'fleet-api/invalid-answer',
     `${place} answered with something a fleet daemon never says: ${found}`,
-    {
-      hint: `check that ${endpoint} is a fleetd and not another server, such as the store`,
-      cause,
-    },
+    { hint: `check that ${endpoint} is a fleetd and not another server, such as the store`, cause },
   )
 
-/** Puts the daemon's own diagnosis (its `Warning` headers) before our general hint. An original fleetd sends none. */
-const withReasons = ({ warnings }: FleetAnswer, hint: string): string => [...warnings, hint].join('\n')
-
-function failure(place: string, endpoint: string, answer: FleetAnswer): FleetApiError {
-  const message = messageOf(answer.body)
-  const { status, body } = answer
-  const reasons = answer.warnings.flatMap((text) => text.split('\n'))
-  const details = { answer: { status, body: body.slice(0, 4096), message, reasons } }
-  const said = `${place}: HTTP ${answer.status}${message === '' ? '' : `: ${message}`}`
-  if (answer.status === 503) {
-    const hint = 'fleetd cannot reach its store, or has not joined the cluster yet: see its log (journalctl -u fleetd)'
-    return new FleetApiError('fleet-api/unavailable', said, { ...details, hint: withReasons(answer, hint) })
-  }
-  if (answer.status >= 400 && answer.status < 500) {
-    const hint = answer.status === 404 && message === '' ? `check that ${endpoint} is a fleetd` : undefined
-    return new FleetApiError('fleet-api/refused', said, { ...details, hint })
-  }
-  if (answer.status >= 500) {
-    const hint =
-      'the store did not answer in time, or holds something that cannot be read: see the log of fleetd (journalctl -u fleetd)'
-    return new FleetApiError('fleet-api/server-failed', said, { ...details, hint: withReasons(answer, hint) })
-  }
-  return new FleetApiError('fleet-api/invalid-answer', said, { ...details, hint: `check that ${endpoint} is a fleetd` })
+function failure(place: string, endpoint: string, { status, body, warnings }: FleetAnswer): FleetApiError {
+  const message = messageOf(body)
+  const answer = { status, body: body.slice(0, 4096), message, reasons: warnings.flatMap((text) => text.split('\n')) }
+  const error = (code: FleetApiErrorCode, hint: string | undefined): FleetApiError =>
+    new FleetApiError(code, `${place}: HTTP ${status}${message === '' ? '' : `: ${message}`}`, { answer, hint })
+  const wrongServer = `check that ${endpoint} is a fleetd`
+  if (status < 400) return error('fleet-api/invalid-answer', wrongServer)
+  if (status < 500) return error('fleet-api/refused', status === 404 && message === '' ? wrongServer : undefined)
+  const hint =
+    status === 503
+      ? 'fleetd cannot reach its store, or has not joined the cluster yet: see its log (journalctl -u fleetd)'
+      : 'the store did not answer in time, or holds something that cannot be read: see the log of fleetd (journalctl -u fleetd)'
+  // The daemon's own diagnosis, from its `Warning` headers, goes before our general hint. An original fleetd sends none.
+  return error(status === 503 ? 'fleet-api/unavailable' : 'fleet-api/server-failed', [...warnings, hint].join('\n'))
 }

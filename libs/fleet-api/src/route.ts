@@ -36,6 +36,14 @@ export type Route = {
   readonly isOriginal?: true
 }
 
+/** Declares a route. The result keeps the literal types from which the client's method is derived. */
+export const route = <const Path extends string, const Details extends Omit<Route, 'method' | 'path' | 'right'>>(
+  method: Route['method'],
+  path: Path,
+  right: Right,
+  details: Details,
+): Pick<Route, 'method' | 'right'> & { readonly path: Path } & Details => ({ method, path, right, ...details })
+
 /** The decoded query or body of a route; `undefined` if it has neither. */
 export type InputOf<Of> = Of extends { body: infer Body }
   ? ValueOf<Body>

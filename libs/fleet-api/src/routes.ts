@@ -4,7 +4,7 @@
  * `@cluster/fleet`. The message of a 405 lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
 import * as v from 'valibot'
-import type { Route } from './route.ts'
+import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { converted, described, named, object, single } from './wire.ts'
 
@@ -13,38 +13,26 @@ const unitBodyBytesMax = 8 * 1024 * 1024
 
 /** The routes of fleet 1.0. Their replies are byte for byte those of the original. */
 const originalRoutes = {
-  discovery: {
-    method: 'ANY',
-    path: '/fleet/v1/discovery',
-    right: 'none',
+  discovery: route('ANY', '/fleet/v1/discovery', 'none', {
     summary: 'The discovery document of fleet 1.0',
     reply: 'application/json',
     isOriginal: true,
-  },
+  }),
   /** The machines that are up, by ID. */
-  listMachines: {
-    method: 'GET',
-    path: '/fleet/v1/machines',
-    right: 'read',
+  listMachines: route('GET', '/fleet/v1/machines', 'read', {
     summary: 'List the machines that are up',
     reply: schema.page('machines', schema.machine),
     isPaged: true,
     isOriginal: true,
-  },
+  }),
   /** Changes dynamic metadata, in order. All changes are validated before the first is made. */
-  changeMetadata: {
-    method: 'PATCH',
-    path: '/fleet/v1/machines',
-    right: 'manage',
+  changeMetadata: route('PATCH', '/fleet/v1/machines', 'manage', {
     summary: 'Change the metadata of machines',
     body: v.array(schema.metadataChange),
     isOriginal: true,
-  },
+  }),
   /** The systemd states of units, by name and machine. Filters match exactly. */
-  listStates: {
-    method: 'GET',
-    path: '/fleet/v1/state',
-    right: 'read',
+  listStates: route('GET', '/fleet/v1/state', 'read', {
     summary: 'List the systemd states of units, by unit and machine',
     query: object({
       unit: named('unitName', described('Only of this unit', schema.optionalString)),
@@ -53,39 +41,27 @@ const originalRoutes = {
     reply: schema.page('states', schema.unitState),
     isPaged: true,
     isOriginal: true,
-  },
-  getState: {
-    method: 'GET',
-    path: '/fleet/v1/state/{name}',
-    right: 'read',
+  }),
+  getState: route('GET', '/fleet/v1/state/{name}', 'read', {
     summary: 'The systemd state of a unit',
     reply: schema.unitState,
     isOriginal: true,
-  },
+  }),
   /** All units, by name. */
-  listUnits: {
-    method: 'GET',
-    path: '/fleet/v1/units',
-    right: 'read',
+  listUnits: route('GET', '/fleet/v1/units', 'read', {
     summary: 'List all units',
     reply: schema.page('units', schema.unit),
     isPaged: true,
     isOriginal: true,
-  },
-  getUnit: {
-    method: 'GET',
-    path: '/fleet/v1/units/{name}',
-    right: 'read',
+  }),
+  getUnit: route('GET', '/fleet/v1/units/{name}', 'read', {
     summary: 'One unit',
     reply: schema.unit,
     outcomes: { 404: 'no-such-unit' },
     isOriginal: true,
-  },
-  putUnit: {
-    method: 'PUT',
-    path: '/fleet/v1/units/{name}',
-    // New content needs `submit`; the handler checks that.
-    right: 'run',
+  }),
+  // New content needs `submit`; the handler checks that.
+  putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
     body: object({
       targetState: named('desiredState', v.optional(schema.targetState)),
@@ -96,16 +72,13 @@ const originalRoutes = {
     reply: described('Extension, sent only for "Prefer: return=representation"', v.optional(schema.putOutcome)),
     statuses: { 201: 'Created, or replaced', 204: 'Only the target state was set' },
     isOriginal: true,
-  },
-  deleteUnit: {
-    method: 'DELETE',
-    path: '/fleet/v1/units/{name}',
-    right: 'run',
+  }),
+  deleteUnit: route('DELETE', '/fleet/v1/units/{name}', 'run', {
     summary: 'Stop a unit and remove it',
     outcomes: { 404: 'no-such-unit' },
     isOriginal: true,
-  },
-} as const satisfies Record<string, Route>
+  }),
+}
 
 const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds since 1970'
 const logNumber = (pattern: RegExp) => converted(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
@@ -122,60 +95,39 @@ const invalidDrain = 'expect an object with true or false under "drain"'
 export const routes = {
   ...originalRoutes,
   /** Throws `fleet-api/unavailable` while the daemon does not serve. */
-  health: {
-    method: 'ANY',
-    path: '/health',
-    right: 'none',
+  health: route('ANY', '/health', 'none', {
     summary: 'Whether this fleetd serves',
     reply: object({ status: v.string() }),
-  },
-  metrics: {
-    method: 'ANY',
-    path: '/metrics',
-    right: 'read',
+  }),
+  metrics: route('ANY', '/metrics', 'read', {
     summary: "Metrics in Prometheus' text format",
     reply: 'text/plain; version=0.0.4; charset=utf-8',
-  },
-  openApi: {
-    method: 'GET',
-    path: '/fleet/v1/openapi.json',
-    right: 'read',
+  }),
+  openApi: route('GET', '/fleet/v1/openapi.json', 'read', {
     summary: 'This document',
     reply: 'application/json',
-  },
+  }),
   /** `putUnit` with the text of a unit file, which the daemon parses. */
-  putUnitText: {
-    method: 'PUT',
-    path: '/fleet/v1/units/{name}/text',
-    right: 'run',
+  putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file',
     body: object({ targetState: named('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,
     reply: schema.putOutcome,
-  },
+  }),
   /** Why the unit is placed where it is, or why it is not placed. */
-  why: {
-    method: 'GET',
-    path: '/fleet/v1/units/{name}/why',
-    right: 'read',
+  why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',
     reply: schema.explanation,
     outcomes: { 404: 'no-such-unit' },
-  },
+  }),
   /** Starts, stops or restarts a unit once. Returns the order's ID, which agents report after they have taken it. */
-  order: {
-    method: 'PUT',
-    path: '/fleet/v1/units/{name}/order',
-    right: 'run',
+  order: route('PUT', '/fleet/v1/units/{name}/order', 'run', {
     summary: 'Start, stop or restart a unit once',
     body: schema.unitOrder,
     reply: single('id', described('Agents report this ID after they have taken the order', v.string())),
-  },
+  }),
   /** The unit's log, from the machine that has the unit or from `machineId`. */
-  readLog: {
-    method: 'GET',
-    path: '/fleet/v1/units/{name}/log',
-    right: 'read',
+  readLog: route('GET', '/fleet/v1/units/{name}/log', 'read', {
     summary: 'The log of a unit, from the machine that runs it',
     query: object({
       lines: described('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
@@ -189,127 +141,82 @@ export const routes = {
       ),
     }),
     reply: schema.log,
-  },
-  watch: {
-    method: 'GET',
-    path: '/fleet/v1/watch',
-    right: 'read',
+  }),
+  watch: route('GET', '/fleet/v1/watch', 'read', {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
     query: object({ after: described('The same as Last-Event-ID', schema.optionalString) }),
     reply: 'text/event-stream',
-  },
-  whatIf: {
-    method: 'POST',
-    path: '/fleet/v1/what-if',
-    right: 'read',
+  }),
+  whatIf: route('POST', '/fleet/v1/what-if', 'read', {
     summary: 'What the engine would do after a change; changes nothing',
     body: schema.whatIfQuestion,
     reply: schema.whatIfResult,
-  },
+  }),
   /** The cordoned machines by ID, also those that are down. */
-  listCordons: {
-    method: 'GET',
-    path: '/fleet/v1/cordons',
-    right: 'read',
+  listCordons: route('GET', '/fleet/v1/cordons', 'read', {
     summary: 'List the cordoned machines',
     reply: single('cordons', v.array(schema.cordon)),
-  },
-  cordon: {
-    method: 'PUT',
-    path: '/fleet/v1/cordons/{name}',
-    right: 'manage-machine',
+  }),
+  cordon: route('PUT', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place no new units on a machine; with drain, move its units away',
     name: schema.machineId(),
     body: object({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
-  },
+  }),
   /** Removes a cordon and ends a drain. Succeeds if there was none. */
-  uncordon: {
-    method: 'DELETE',
-    path: '/fleet/v1/cordons/{name}',
-    right: 'manage-machine',
+  uncordon: route('DELETE', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place units on a machine again',
     name: schema.machineId(),
-  },
+  }),
   /** Whether the engine holds back the units of lost machines. */
-  brake: {
-    method: 'GET',
-    path: '/fleet/v1/brake',
-    right: 'read',
+  brake: route('GET', '/fleet/v1/brake', 'read', {
     summary: 'Whether the units of lost machines are held back',
     reply: schema.brake,
-  },
+  }),
   /** Lets the units of the machines that are lost now move. The release lasts at most 10 minutes. */
-  releaseBrake: {
-    method: 'DELETE',
-    path: '/fleet/v1/brake',
-    right: 'manage',
+  releaseBrake: route('DELETE', '/fleet/v1/brake', 'manage', {
     summary: 'Let the units of the machines that are lost now move',
     outcomes: { 409: 'not-held' },
-  },
+  }),
   /** Which machine places units. */
-  engine: {
-    method: 'GET',
-    path: '/fleet/v1/engine',
-    right: 'read',
+  engine: route('GET', '/fleet/v1/engine', 'read', {
     summary: 'Which machine places units',
     reply: schema.engine,
-  },
+  }),
   /** The certificates of machines that joined with a token, also of those that are down. */
-  certificates: {
-    method: 'GET',
-    path: '/fleet/v1/certificates',
-    right: 'read',
+  certificates: route('GET', '/fleet/v1/certificates', 'read', {
     summary: 'When the certificates of machines expire',
     reply: single('certificates', v.array(schema.certificate)),
-  },
+  }),
   /** The members of the store. Refused if the store is not embedded in fleetd. */
-  store: {
-    method: 'GET',
-    path: '/fleet/v1/store',
-    right: 'read',
+  store: route('GET', '/fleet/v1/store', 'read', {
     summary: 'The members of the store, and their health',
     reply: schema.store,
-  },
+  }),
   /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
-  addStoreMember: {
-    method: 'POST',
-    path: '/fleet/v1/store',
-    right: 'manage',
+  addStoreMember: route('POST', '/fleet/v1/store', 'manage', {
     summary: 'Add a machine to the members of the store',
     body: single(
       'peerURL',
       v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
       invalidPeerUrl,
     ),
-  },
+  }),
   /** Removes a member by its ID. Refused if the remaining members would have no quorum. */
-  removeStoreMember: {
-    method: 'DELETE',
-    path: '/fleet/v1/store/{name}',
-    right: 'manage',
+  removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
-  },
+  }),
   /** The users and their roles. */
-  accessRules: {
-    method: 'GET',
-    path: '/fleet/v1/access',
-    right: 'read',
+  accessRules: route('GET', '/fleet/v1/access', 'read', {
     summary: 'The users and their roles',
     reply: schema.accessRules,
-  },
+  }),
   /** Turns access control on or off. */
-  switchAccess: {
-    method: 'PUT',
-    path: '/fleet/v1/access',
-    right: 'manage',
+  switchAccess: route('PUT', '/fleet/v1/access', 'manage', {
     summary: 'Turn access control on or off',
     body: single('on', v.boolean(invalidSwitch), invalidSwitch),
-  },
+  }),
   /** Creates or changes a user. Returns the token if `token` asks for a new one. */
-  putUser: {
-    method: 'PUT',
-    path: '/fleet/v1/access/{name}',
-    right: 'manage',
+  putUser: route('PUT', '/fleet/v1/access/{name}', 'manage', {
     summary: 'Give a user roles, a password, or a new token',
     name: v.pipe(
       v.string(),
@@ -334,15 +241,12 @@ export const routes = {
     ),
     reply: v.optional(object({ token: described('Shown only this once', v.string()) })),
     statuses: { 204: 'Done; no token was asked for' },
-  },
+  }),
   /** Removes a user with all roles, token and password. */
-  deleteUser: {
-    method: 'DELETE',
-    path: '/fleet/v1/access/{name}',
-    right: 'manage',
+  deleteUser: route('DELETE', '/fleet/v1/access/{name}', 'manage', {
     summary: 'Remove a user with all roles, token and password',
-  },
-} as const satisfies Record<string, Route>
+  }),
+}
 
 export type Routes = typeof routes
 export type RouteName = keyof Routes

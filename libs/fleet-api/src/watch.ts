@@ -1,7 +1,9 @@
 /** The client side of `GET watch`: parses the server-sent events, and resumes the stream after a cut. */
+
 import type { Clock } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
 import type { EventSourceMessage } from 'eventsource-parser'
-import { FleetApiError, type FleetApiErrorCode, isFleetApiError } from './errors.ts'
+import { FleetApiError, isTransientError } from './errors.ts'
 import type { Reply } from './route-caller.ts'
 import { events, type ServerEvent } from './schema.ts'
 import type { Schema } from './wire.ts'
@@ -31,13 +33,6 @@ const eventSchemas = new Map<string, Schema>(Object.entries(events))
 
 const reconnectDelayMs = 1000
 
-const transientCodes: readonly FleetApiErrorCode[] = [
-  'fleet-api/unreachable',
-  'fleet-api/timeout',
-  'fleet-api/unavailable',
-  'fleet-api/server-failed',
-]
-
 export async function* watchEvents({ endpoint, open, signal, clock }: WatchSource): AsyncGenerator<FleetEvent> {
   let lastId = ''
   let hasConnected = false
@@ -60,7 +55,7 @@ export async function* watchEvents({ endpoint, open, signal, clock }: WatchSourc
       error = new FleetApiError('fleet-api/unreachable', `fleetd at ${endpoint} closed the event stream`)
     } catch (cause) {
       if (connection.signal.aborted) return
-      if (!hasConnected || !isFleetApiError(cause) || !transientCodes.includes(cause.code)) throw cause
+      if (!hasConnected || !isTransientError(cause)) throw cause
       error = cause
     } finally {
       signal?.removeEventListener('abort', close)
@@ -68,7 +63,7 @@ export async function* watchEvents({ endpoint, open, signal, clock }: WatchSourc
     }
     if (isAborted(signal)) return
     yield { kind: 'disconnected', error }
-    await (clock?.sleep ?? sleep)(reconnectDelayMs, signal)
+    await (clock ?? systemClock).sleep(reconnectDelayMs, signal)
   }
 }
 
@@ -86,15 +81,3 @@ async function* messagesOf(
     yield* messages.splice(0)
   }
 }
-
-const sleep: Clock['sleep'] = (ms, signal) =>
-  new Promise((resolve) => {
-    if (isAborted(signal)) return resolve()
-    const wake = (): void => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', wake)
-      resolve()
-    }
-    const timer = setTimeout(wake, ms)
-    signal?.addEventListener('abort', wake)
-  })

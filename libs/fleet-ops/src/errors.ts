@@ -1,4 +1,5 @@
 /** The errors that the methods of `FleetOps` reject with, and which events they come from. */
+
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
 import type { DrainEvent } from './cluster/drain.ts'
@@ -67,15 +68,10 @@ function stateError(code: FleetOpsErrorCode, what: string, state: FleetUnitState
   const reason = reasonOf(state)
   const { text, line, hint, log = [] } = reason
   const details = [...(line === undefined ? [] : [line]), ...log].map((detail) => `\n  ${detail}`).join('')
-  return new FleetOpsError(code, `${what} on ${machineId}: ${text}${details}`, {
-    reason,
-    machineId,
-    ...(hint && { hint }),
-  })
+  return new FleetOpsError(code, `${what} on ${machineId}: ${text}${details}`, { reason, machineId, hint })
 }
 
-const refused = (message: string, hint?: string): FleetOpsError =>
-  new FleetOpsError('fleet-ops/refused', message, hint === undefined ? {} : { hint })
+const refused = (message: string, hint?: string) => new FleetOpsError('fleet-ops/refused', message, { hint })
 
 /** The error for an event that reports a failure; `undefined` for any other event. */
 export function errorOfEvent(event: SubmitEvent | RestartEvent | StopEvent | DrainEvent): unknown {

@@ -1,11 +1,12 @@
 /** Callers can rely on the kinds and data of results, without parsing any message. */
+import type { UnitExplanation } from '@cluster/fleet-api/browser'
 import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { createSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './cluster/drain-progress.ts'
 import { consequencesOf } from './explain/consequences.ts'
 import { planWhatIf, type WhatIfQuestion } from './explain/what-if.ts'
-import { type DaemonExplanation, explainIfStarted, explainStoredUnit } from './explain/why.ts'
+import { explainIfStarted, explainStoredUnit } from './explain/why.ts'
 import type { FoundFile } from './files/unit-argument.ts'
 import { planSubmission, type SubmissionInput } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
@@ -24,7 +25,7 @@ const db = {
 const web = { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' }
 
 describe('results do not depend on the wording of messages', () => {
-  const told: DaemonExplanation = {
+  const told: UnitExplanation = {
     unit: 'db.service',
     situation: 'placed',
     summary: ['auf m1'],

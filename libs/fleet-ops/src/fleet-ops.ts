@@ -1,4 +1,5 @@
 /** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
+
 import { type FleetClient, type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
 import { assert, type Clock } from '@cluster/prelude'
 import { createPlanner } from '@cluster/scheduler'
@@ -78,31 +79,22 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     timeoutMs,
     onEvent,
   })
-  const statesAfter = async (call: Call, operation: Operation<FleetOpsEvent>) => {
-    await complete(call, operation)
-    return await fleet.listStates({ unit: call.name }, call.context.signal)
-  }
+  const statesOf = ({ name, context }: Call) => fleet.listStates({ unit: name }, context.signal)
   return {
-    async submit(name, text, options) {
+    submit: (name, text, options) => complete(callOf(name, options), (call) => submit(call, text)),
+    async start(name, text, options) {
       const call = callOf(name, options)
-      await complete(call, submit(call, text))
+      await complete(call, () => start(call, text))
+      return await statesOf(call)
     },
-    start(name, text, options) {
-      const call = callOf(name, options)
-      return statesAfter(call, start(call, text))
-    },
-    async stop(name, options) {
-      const call = callOf(name, options)
-      await complete(call, stop(call))
-    },
+    stop: (name, options) => complete(callOf(name, options), stop),
     async restart(name, options) {
       const call = callOf(name, options)
-      return await statesAfter(call, restartUnits(call.context, [await getUnit(call)], { timeoutMs: call.timeoutMs }))
+      const unit = await getUnit(call)
+      await complete(call, ({ context, timeoutMs }) => restartUnits(context, [unit], { timeoutMs }))
+      return await statesOf(call)
     },
-    async waitFor(name, condition, options) {
-      const call = callOf(name, options)
-      await complete(call, waitFor(call, condition))
-    },
+    waitFor: (name, condition, options) => complete(callOf(name, options), (call) => waitFor(call, condition)),
     async drain(machineIds, { signal, timeoutMs = defaultTimeoutMs, onEvent } = {}) {
       const snapshot = await readSnapshot(fleet, signal)
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
@@ -141,13 +133,13 @@ type Call = {
 }
 
 /** Runs an operation, and throws at the first event that reports a failure. */
-async function complete({ name, onEvent }: Call, operation: Operation<FleetOpsEvent>): Promise<void> {
-  const isDone = await runOperation(operation, (event) => {
-    onEvent?.(event)
+async function complete(call: Call, operation: (call: Call) => Operation<FleetOpsEvent>): Promise<void> {
+  const isDone = await runOperation(operation(call), (event) => {
+    call.onEvent?.(event)
     const error = errorOfEvent(event)
     if (error !== undefined) throw error
   })
-  assert(isDone, `an operation on ${name} yields the reason of its failure`)
+  assert(isDone, `an operation on ${call.name} yields the reason of its failure`)
 }
 
 async function getUnit({ context: { fleet, signal }, name }: Call): Promise<FleetUnit> {

@@ -11,11 +11,7 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 
 export { emptyOnError, type OpsContext } from './context.ts'
 export type { MachineStartResult, Operation, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
-export {
-  type AdoptionCandidate,
-  describeDrift,
-  planAdoption,
-} from './units/adoption.ts'
+export { type AdoptionCandidate, describeDrift, planAdoption } from './units/adoption.ts'
 export {
   didYouMean,
   findStates,
@@ -29,7 +25,7 @@ export {
 } from './units/lookup.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
-export { type StopOptions, stopUnits } from './units/stop.ts'
+export { type StopOptions, stopUnits, triggersOf } from './units/stop.ts'
 export {
   localFileDiffers,
   planSubmission,
@@ -49,7 +45,6 @@ export {
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
 export { suggestArgument } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
-export { triggersOf } from './units/triggers.ts'
 export { runOperation } from './wait/poll.ts'
 export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
 export { keepsOldRun, type StartOutcome } from './wait/start-outcome.ts'
@@ -66,7 +61,6 @@ export {
   isGlobal,
   type ListedMachine,
   type ListedState,
-  type ListedUnit,
 } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
 export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'
@@ -113,13 +107,7 @@ export {
   type WhatIfQuestion,
   whatIfErrorLines,
 } from './explain/what-if.ts'
-export {
-  type DaemonExplanation,
-  explainIfStarted,
-  explainStoredUnit,
-  type TestedRemedy,
-  type WhyAnswer,
-} from './explain/why.ts'
+export { explainIfStarted, explainStoredUnit, type TestedRemedy, type WhyAnswer } from './explain/why.ts'
 
 // Unit names and files, as an operator gives them.
 

@@ -3,13 +3,13 @@
  * the original.
  */
 
-import { exitCodes, printJson } from '@cluster/cli'
+import { exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { FleetBrake } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
 import { outputFlags } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printUsage, requireRoute } from '../print/messages.ts'
-import { type TextStyle, textStyleFor, wrapText } from '../print/text-style.ts'
+import { type TextStyle, textStyleFor } from '../print/text-style.ts'
 
 export const command = fleetCommand({
   usage: '[release]',

@@ -3,7 +3,6 @@
  * original.
  */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
-import { orUnsupported } from '@cluster/fleet-api'
 import { checkHost } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
 import {
@@ -82,21 +81,8 @@ async function run(context: Context, { args, flags }: Invocation<typeof outputFl
 }
 
 async function examineComputer(context: Context, isJson: boolean): Promise<number> {
-  const { io, signal } = context
-  const peerUrls = async (): Promise<readonly string[] | undefined> => {
-    await using fleet = await context.openFleet(context)
-    const store = await orUnsupported(fleet.store(signal))
-    return store === 'unsupported' ? undefined : store.members.flatMap((member) => member.peerUrls)
-  }
-  const askFleetd = async (): Promise<number | Error> => {
-    try {
-      await using fleet = await context.openFleet(context)
-      return (await fleet.listMachines(signal)).length
-    } catch (error) {
-      return error instanceof Error ? error : new Error(String(error))
-    }
-  }
-  const parts = await checkHost(probeThisHost({ askFleetd, peerUrls: () => peerUrls().catch(() => undefined) }))
+  const { io } = context
+  const parts = await checkHost(probeThisHost(context))
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {

@@ -1,11 +1,13 @@
 /** `fleetctl version`. Like the original, it creates a client first, so an invalid endpoint is an error. */
-import { outputFlag, printJson } from '@cluster/cli'
+
+import { printJson } from '@cluster/cli'
+import { outputFlags } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { version } from '../version.ts'
 
 export const command = fleetCommand({
   description: 'Prints the version of fleetctl, not that of the cluster.',
-  flags: { output: outputFlag },
+  flags: outputFlags,
   argsMax: 0,
   run: async ({ io }, { flags }) => {
     if (flags.output === 'json') printJson(io, { version })

@@ -4,15 +4,24 @@ import { execFile } from 'node:child_process'
 import { lookup } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import type { FleetClient } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
 import { createHttpClient, headerOf } from '@cluster/http'
 import { machineFilesIn } from '@cluster/trust/files'
+import type { Context } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 
+const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)))
+
+async function withFleet<T>(context: Context, ask: (fleet: FleetClient) => Promise<T>): Promise<T> {
+  await using fleet = await context.openFleet(context)
+  return await ask(fleet)
+}
+
 /** Creates a probe of the local machine. */
-export const probeThisHost = (fleetd: Pick<HostProbe, 'askFleetd' | 'peerUrls'>): HostProbe => ({
+export const probeThisHost = (context: Context): HostProbe => ({
   hostName: hostname(),
   isRoot: process.getuid?.() === 0,
   read: (path) => orUndefined(readFile(path, 'utf8')),
@@ -33,15 +42,18 @@ export const probeThisHost = (fleetd: Pick<HostProbe, 'askFleetd' | 'peerUrls'>)
     try {
       const response = await client.fetch({ url, timeToHeadersMs: 3000 })
       response.discard()
-      return {
-        status: response.status,
-        aheadMs: Date.parse(headerOf(response.headers, 'date') ?? '') - Date.now() || 0,
-      }
+      const aheadMs = Date.parse(headerOf(response.headers, 'date') ?? '') - Date.now() || 0
+      return { status: response.status, aheadMs }
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error))
+      return asError(error)
     }
   },
   parseConfig: parseFleetConf,
   trustFilesIn: machineFilesIn,
-  ...fleetd,
+  askFleetd: () =>
+    withFleet(context, async (fleet) => (await fleet.listMachines(context.signal)).length).catch(asError),
+  peerUrls: async () => {
+    const store = await orUndefined(withFleet(context, (fleet) => fleet.store(context.signal)))
+    return store?.members.flatMap((member) => member.peerUrls)
+  },
 })

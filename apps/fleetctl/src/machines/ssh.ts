@@ -4,7 +4,7 @@
  */
 import type { Context } from '../context.ts'
 
-export type SshOptions = {
+type SshOptions = {
   readonly port?: number
   /** Overrides `--ssh-username`. */
   readonly user?: string | undefined
@@ -21,26 +21,21 @@ export function sshCommandLine(
   address: string,
   { port = 22, user = settings.sshUsername, mayAsk = false, forwardsAgent = false, isDirect = false }: SshOptions = {},
 ): readonly [string, ...string[]] {
-  const tunnel = isDirect ? '' : settings.tunnel
-  const option = (text: string): readonly string[] => ['-o', text]
+  const hostKeyOptions = settings.strictHostKeyChecking
+    ? [
+        `StrictHostKeyChecking=${mayAsk ? 'ask' : 'yes'}`,
+        // The original fleetctl may share this file, and cannot read hashed host names.
+        ...(mayAsk ? ['HashKnownHosts=no'] : []),
+        // ssh adds new keys to the first file, which is fleetctl's. The user's own known_hosts is read, too.
+        `UserKnownHostsFile="${knownHostsFile({ settings, host })}" "${host.homeFolder}/.ssh/known_hosts"`,
+      ]
+    : ['StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null', 'LogLevel=ERROR']
+  const options = [`ConnectTimeout=${Math.max(1, Math.ceil(settings.sshTimeout))}`, ...hostKeyOptions]
+  if (!mayAsk) options.unshift('BatchMode=yes')
+  if (!isDirect && settings.tunnel !== '') options.push(`ProxyCommand=${proxyCommand({ settings, host }, mayAsk)}`)
   return [
     'ssh',
-    ...(mayAsk ? [] : option('BatchMode=yes')),
-    ...option(`ConnectTimeout=${Math.max(1, Math.ceil(settings.sshTimeout))}`),
-    ...(settings.strictHostKeyChecking
-      ? [
-          ...option(`StrictHostKeyChecking=${mayAsk ? 'ask' : 'yes'}`),
-          // The original fleetctl may share this file, and cannot read hashed host names.
-          ...(mayAsk ? option('HashKnownHosts=no') : []),
-          // ssh adds new keys to the first file, which is fleetctl's. The user's own known_hosts is read, too.
-          ...option(`UserKnownHostsFile="${knownHostsFile({ settings, host })}" "${host.homeFolder}/.ssh/known_hosts"`),
-        ]
-      : [
-          ...option('StrictHostKeyChecking=no'),
-          ...option('UserKnownHostsFile=/dev/null'),
-          ...option('LogLevel=ERROR'),
-        ]),
-    ...(tunnel === '' ? [] : option(`ProxyCommand=${proxyCommand({ settings, host }, tunnel, mayAsk)}`)),
+    ...options.flatMap((option) => ['-o', option]),
     ...(forwardsAgent ? ['-A'] : []),
     ...(port === 22 ? [] : ['-p', String(port)]),
     '-l',
@@ -55,11 +50,7 @@ export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'h
   settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
 /** Parses `--tunnel`: `[USER@]HOST[:PORT]`. */
-export function parseTunnel(text: string): {
-  readonly user: string | undefined
-  readonly address: string
-  readonly port: number
-} {
+export function parseTunnel(text: string): { user: string | undefined; address: string; port: number } {
   const [, user, tunnel = text] = /^(.+)@(.*)$/.exec(text) ?? []
   // An IPv6 address needs brackets to be followed by a port.
   const [, address = tunnel, port = '22'] = /^\[(.*)\](?::(\d+))?$/.exec(tunnel) ?? /^([^:]*):(\d+)$/.exec(tunnel) ?? []
@@ -67,8 +58,8 @@ export function parseTunnel(text: string): {
 }
 
 /** The `ProxyCommand` that connects through the jump host, with the same host key settings. */
-function proxyCommand(context: Pick<Context, 'settings' | 'host'>, tunnel: string, mayAsk: boolean): string {
-  const { user, address, port } = parseTunnel(tunnel)
+function proxyCommand(context: Pick<Context, 'settings' | 'host'>, mayAsk: boolean): string {
+  const { user, address, port } = parseTunnel(context.settings.tunnel)
   const [program, ...words] = sshCommandLine(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')
 }

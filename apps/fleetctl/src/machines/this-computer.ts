@@ -2,6 +2,7 @@
  * Host access that only some commands need. It is loaded on demand, because Node modules such as `child_process` add
  * milliseconds to the start.
  */
+
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { RunProgram } from '../context.ts'
@@ -36,10 +37,8 @@ export const readMachineId = (folder = '/etc'): string | undefined =>
 /** Errors are ignored; ssh reports them when it needs the folder. */
 export const makeFolderFor = (path: string): void => tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
-export const findProcessMachines = (folders: readonly string[]): ReadonlyMap<string, string> =>
-  new Map(
-    folders.flatMap((folder) => {
-      const id = readMachineId(folder)
-      return id ? [[id, folder] as const] : []
-    }),
-  )
+/** Maps machine IDs to supervisor directories. Directories without a readable `machine-id` are skipped. */
+export function findProcessMachines(folders: readonly string[]): ReadonlyMap<string, string> {
+  const entries = folders.map((folder) => [readMachineId(folder) ?? '', folder] as const)
+  return new Map(entries.filter(([id]) => id !== ''))
+}

@@ -1,6 +1,7 @@
 /** Formats the scheduler's grouped verdicts for a terminal. */
+
+import { wrapText } from '@cluster/cli'
 import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
-import { wrapText } from './text-style.ts'
 
 type ReasonStyle = {
   /** Returns the label of a machine. */
@@ -25,11 +26,8 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
   const left = reasons.length - shown.length
   const more = left === 0 ? [] : [`and ${left} more (--all names them)`]
   const texts = new Set(reasons.map(({ text }) => text))
-  const [text = rule] = texts
-  const says = texts.size > 1 ? rule : text
-  const head = fits
-    ? `${pluralize(reasons.length, 'machine')} can run it`
-    : `${pluralize(reasons.length, 'machine')}: ${says}`
+  const verdict = fits ? ' can run it' : `: ${texts.size > 1 ? rule : reasons[0].text}`
+  const head = `${pluralize(reasons.length, 'machine')}${verdict}`
   const words =
     texts.size > 1
       ? [...shown.map((reason) => `${cell(reason.machineId)}: ${reason.text}`), ...more]

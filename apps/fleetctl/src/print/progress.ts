@@ -14,7 +14,7 @@ import {
   type WaitingEvent,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { describeFailure, printStderr } from './messages.ts'
+import { describeFailure, printRefusal, printStderr } from './messages.ts'
 
 /** The length of one attempt of `--block-attempts`. */
 export const attemptMs = 2000
@@ -69,8 +69,7 @@ export function printAbortedWait(context: FleetContext, intent: string, error: u
     return exitCodes.interrupted
   }
   const { message, more } = describeFailure(error)
-  printStderr(context, `Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`)
-  return exitCodes.failed
+  return printRefusal(context, `Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`)
 }
 
 export type MachineLabels = {

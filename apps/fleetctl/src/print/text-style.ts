@@ -1,4 +1,4 @@
-/** How reports are laid out on one stream: colours, machine labels, truncation and word wrapping. */
+/** How reports are laid out on one stream: colours, machine labels, width and truncation. */
 
 import { type Paint, paintFor, renderTable } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
@@ -35,29 +35,4 @@ export function renderTruncatedTable(heading: string[], rows: readonly string[][
   const shown = all ? rows : rows.slice(0, rowsMax)
   const more = rows.length > shown.length ? `  and ${rows.length - shown.length} more (--all names them)\n` : ''
   return renderTable([heading, ...shown].map(([first, ...others]) => [`  ${first}`, ...others])) + more
-}
-
-/**
- * Wraps the text at spaces and appends a newline. A word longer than the line is not split.
- *
- * @param width terminal width; if absent, nothing is wrapped, so that piped output can be searched by line
- */
-export function wrapText(
-  text: string,
-  { width, indent = '', hanging = indent }: { width?: number | undefined; indent?: string; hanging?: string },
-): string {
-  if (width === undefined || indent.length + text.length <= width) return `${indent}${text}\n`
-  const lines: string[] = []
-  let line = indent
-  let isEmpty = true
-  for (const word of text.split(' ')) {
-    if (!isEmpty && line.length + 1 + word.length > width) {
-      lines.push(line)
-      line = hanging
-      isEmpty = true
-    }
-    line += isEmpty ? word : ` ${word}`
-    isEmpty = false
-  }
-  return [...lines, line].map((each) => `${each}\n`).join('')
 }

@@ -1,5 +1,6 @@
 /** Formats the predictions of `what-if` and `drain` as text, tab-separated lines and JSON. */
 
+import { wrapText } from '@cluster/cli'
 import {
   type Consequences,
   fileLineText,
@@ -13,7 +14,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { renderTruncatedTable, type TextStyle, wrapText } from './text-style.ts'
+import { renderTruncatedTable, type TextStyle } from './text-style.ts'
 
 /** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
 export type ConsequencesStyle = TextStyle & { readonly isDrain: boolean }
@@ -59,7 +60,7 @@ function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ConsequencesSt
 }
 
 /** Groups units with identical reasons, so that the reasons are printed once. */
-const groupUnplaced = (unplaced: readonly UnplacedUnit[]): readonly (readonly UnplacedUnit[])[] =>
+const groupUnplaced = (unplaced: readonly UnplacedUnit[]) =>
   groupBy(unplaced, ({ lines, reasons }) => {
     const said = reasons.map((group) =>
       group.reasons.map(({ machineId, text, line }) => [machineId, line?.text ?? text, group.rule]),
@@ -67,10 +68,9 @@ const groupUnplaced = (unplaced: readonly UnplacedUnit[]): readonly (readonly Un
     return JSON.stringify([lines, said])
   })
 
-function renderGroup(group: readonly UnplacedUnit[], style: ConsequencesStyle): readonly string[] {
+function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: ConsequencesStyle): readonly string[] {
   const { machines, paint, full, all, width } = style
   const [first] = group
-  if (first === undefined) return []
   const names = joinTruncated(
     group.map(({ unit }) => unit),
     all ? Infinity : namedMax,
@@ -153,8 +153,8 @@ export const consequencesJson = (
     reasons: reasons.map(({ fits, rule, reasons: all }) => ({
       fits,
       rule,
-      text: all[0]?.text ?? rule,
-      place: all[0]?.line === undefined ? null : fileLineText(all[0].line),
+      text: all[0].text,
+      place: all[0].line === undefined ? null : fileLineText(all[0].line),
       machines: all.map(({ machineId }) => machineId),
     })),
   })),

@@ -1,5 +1,6 @@
 /** Formats the answer of `fleetctl why` as text. */
 
+import { wrapText } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   groupReasons,
@@ -14,7 +15,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { renderReasons } from './machine-reasons.ts'
-import { type TextStyle, wrapText } from './text-style.ts'
+import type { TextStyle } from './text-style.ts'
 
 /** Replaces the machine IDs in an answer's texts by labels. */
 export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {

@@ -13,10 +13,8 @@ export const completionOf = (line: CommandLine<Context>) =>
     argsMax: 1,
     run: async ({ io }, { args: [shell = ''] }) => {
       if (!isCompletionShell(shell)) {
-        throw failed(
-          shell === '' ? 'no shell given' : `no completion for ${JSON.stringify(shell)}`,
-          `use one of: ${completionShells.join(', ')}`,
-        )
+        const message = shell === '' ? 'no shell given' : `no completion for ${JSON.stringify(shell)}`
+        throw failed(message, `use one of: ${completionShells.join(', ')}`)
       }
       io.stdout.write(await renderCompletion(line, shell))
       return exitCode.done

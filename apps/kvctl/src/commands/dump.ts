@@ -1,6 +1,6 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
-import type { Command } from '@cluster/kv-store/v2'
+import type { Command, Compare } from '@cluster/kv-store/v2'
 import { type ByteString, textOf } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'
@@ -99,10 +99,7 @@ function shown(command: Command): Readonly<Record<string, unknown>> {
   }
 }
 
-const comparison = (
-  { value, index }: { readonly value: ByteString | undefined; readonly index: number | bigint | undefined },
-  show: (bytes: ByteString) => string,
-): object => ({
-  ...(value === undefined ? {} : { value: show(value) }),
-  ...(index === undefined ? {} : { index: typeof index === 'bigint' ? String(index) : index }),
+const comparison = ({ value, index }: Compare, show: (bytes: ByteString) => string): object => ({
+  value: value === undefined ? undefined : show(value),
+  index: typeof index === 'bigint' ? String(index) : index,
 })

@@ -1,37 +1,17 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
+import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitRules } from '@cluster/unit-file'
 
-/** The fields of an API unit that explanations need. */
-export type ListedUnit = {
-  readonly name: string
-  readonly options: readonly UnitOption[]
-  /** Normally a `TargetState`; a store written by the original fleet may hold any string. */
-  readonly targetState?: string | undefined
-  readonly currentState?: string | undefined
-  /** Full ID of the machine that the unit is assigned to. */
-  readonly machineId?: string | undefined
-}
-
 /** The fields of an API machine that explanations need. */
-export type ListedMachine = {
-  readonly id: string
-  readonly metadata: Readonly<Record<string, string>>
-  /** Present if the engine assigns no new units to the machine. `draining`: it also moves the existing ones away. */
-  readonly cordon?: 'cordoned' | 'draining' | undefined
-}
+export type ListedMachine = Pick<FleetMachine, 'id' | 'metadata' | 'cordon'>
 
 /** The fields of a published unit state that explanations need. */
-export type ListedState = {
-  readonly name: string
-  readonly machineId: string
-  /** `hasEnded`: the unit exited by itself, and is not run again if it is rescheduled. */
-  readonly report?: { readonly hasEnded?: boolean | undefined } | undefined
-}
+export type ListedState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
 
 export type ClusterSnapshot = {
   /** Units by name. */
-  readonly units: ReadonlyMap<string, ListedUnit>
+  readonly units: ReadonlyMap<string, FleetUnit>
   readonly states: readonly ListedState[]
   /** The units and machines as input for the scheduler. */
   readonly state: ClusterState
@@ -39,7 +19,7 @@ export type ClusterSnapshot = {
 
 /** Builds a snapshot from the lists that the API returns. */
 export const createSnapshot = (
-  units: readonly ListedUnit[],
+  units: readonly FleetUnit[],
   machines: readonly ListedMachine[],
   states: readonly ListedState[] = [],
 ): ClusterSnapshot => ({
@@ -62,10 +42,10 @@ export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): Cluste
 })
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export const plannedUnits = (units: readonly ListedUnit[]): readonly Unit[] =>
+export const plannedUnits = (units: readonly FleetUnit[]): readonly Unit[] =>
   withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
 
-const plannedUnit = ({ name, options, targetState, machineId }: ListedUnit, rules?: UnitRules): Unit => {
+const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitRules): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)
   return {
     name,

@@ -26,14 +26,11 @@ export function findMachine(text: string, machines: MachinesById): Result<FleetM
     return err(`${text} may be any of ${meant.length} machines: ${named(meant, machines)}; write more of the ID`)
   }
   if (all.length === 0) return err(`there is no machine ${text}, and no other is up`)
-  const near = nearestWords(
-    text,
-    all.flatMap((machine) => [machine.id, ...hostNames(machine)]),
-  )
+  const known = all.flatMap((machine) => [machine.id, ...hostNames(machine)])
+  const near = nearestWords(text, known)
   const words = near.slice(0, namedMax).map((word) => (machines.has(word) ? machineLabel(word, machines) : word))
-  return err(
-    `there is no machine ${text}; ${near.length > 0 ? `did you mean ${words.join(', ')}?` : `up are ${named(all, machines)}`}`,
-  )
+  const advice = near.length > 0 ? `did you mean ${words.join(', ')}?` : `up are ${named(all, machines)}`
+  return err(`there is no machine ${text}; ${advice}`)
 }
 
 /** Resolves several arguments and removes duplicates. Fails on the first that names no single machine. */
@@ -79,25 +76,18 @@ export function filterMachines(
   const wanted = new Set<string>()
   const complaints: string[] = []
   for (const arg of args) {
-    if (isPattern(arg)) {
-      for (const machine of all) {
-        if ([machine.id, machine.primaryIp, ...hostNames(machine)].some((name) => matchGlob(arg, name)))
-          wanted.add(machine.id)
-      }
-      continue
-    }
-    const found = findMachine(arg, byId)
-    if (found.ok) wanted.add(found.value.id)
-    else complaints.push(`Cannot list ${arg}: ${found.error}`)
+    const found = isPattern(arg) ? undefined : findMachine(arg, byId)
+    if (found?.ok === true) wanted.add(found.value.id)
+    else if (found !== undefined) complaints.push(`Cannot list ${arg}: ${found.error}`)
   }
-  const machines = all.filter(
-    (machine) =>
-      (args.length === 0 || wanted.has(machine.id)) &&
-      pairs.every((pair) => {
-        const [key = '', ...value] = pair.split('=')
-        const has = machine.metadata[key]
-        return value.length === 0 ? has !== undefined : has === value.join('=')
-      }),
-  )
-  return { machines, complaints }
+  const patterns = args.filter(isPattern)
+  const matchesPattern = (machine: FleetMachine): boolean =>
+    [machine.id, machine.primaryIp, ...hostNames(machine)].some((name) => patterns.some((one) => matchGlob(one, name)))
+  const hasMetadata = ({ metadata }: FleetMachine): boolean =>
+    pairs.every((pair) => {
+      const [key = '', ...value] = pair.split('=')
+      return value.length === 0 ? metadata[key] !== undefined : metadata[key] === value.join('=')
+    })
+  const selected = all.filter((machine) => args.length === 0 || wanted.has(machine.id) || matchesPattern(machine))
+  return { machines: selected.filter(hasMetadata), complaints }
 }

@@ -1,4 +1,5 @@
 /** Resolves an argument that names a machine, or a unit on it. Source: docs/rules/fleet.md §10.4. */
+
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
@@ -8,7 +9,7 @@ import { findMachine } from './find-machine.ts'
 import { machinesById } from './machine-label.ts'
 
 /** `message` is the original fleetctl's text; `more` is an additional hint. */
-export type TargetError = { readonly message: string; readonly more?: string }
+export type TargetError = { readonly message: string; readonly more?: string | undefined }
 
 export type MachineTarget = {
   readonly machineName: string
@@ -22,13 +23,11 @@ export async function resolveMachineTarget(
   { fleet, signal }: OpsContext,
   { machineName, unitName, either }: MachineTarget,
 ): Promise<Result<FleetMachine, TargetError>> {
-  const refuse = (message: string, more?: string) => err({ message, ...(more === undefined ? {} : { more }) })
-  if (machineName !== '' && unitName !== '') {
+  const refuse = (message: string, more?: string) => err({ message, more })
+  if (machineName !== '' && unitName !== '')
     return refuse('Both machine and unit flags provided, please specify only one.')
-  }
-  if (machineName === '' && unitName === '' && either === undefined) {
+  if (machineName === '' && unitName === '' && either === undefined)
     return refuse('Unable to proceed: one machine or unit must be provided', 'Example: fleetctl ssh m1')
-  }
   const machines = machinesById(await fleet.listMachines(signal))
   if (machineName !== '') {
     const machine = findMachine(machineName, machines)

@@ -48,10 +48,7 @@ export type ClusterStatus =
       /** Absent if the store is external or has a single member. */
       readonly store: FleetStore | undefined
       readonly machines: MachinesById
-      /**
-       * The ID of the machine whose engine is the leader; absent if there is no leader, or the server is the original
-       * fleetd.
-       */
+      /** The ID of the engine's leader; absent if there is none, or the server is the original fleetd. */
       readonly engine: string | undefined
       /** Certificates of the machines that are up. */
       readonly certificates: readonly FleetCertificate[]
@@ -194,8 +191,8 @@ function stateProblem(kind: 'failed' | 'waiting', state: FleetUnitState): Cluste
 async function schedulingProblem({ fleet, signal }: OpsContext, name: string, index: number): Promise<ClusterProblem> {
   const answer = index < explainedUnitsMax ? await orUnsupported(fleet.why(name, signal)) : undefined
   const { lines = [], machines = [] } = typeof answer === 'object' ? answer : {}
-  const reasons = groupReasons(machines).flatMap(({ reasons: [first, ...others] }) =>
-    first === undefined ? [] : [`${pluralize(others.length + 1, 'machine')}: ${first.text}`],
+  const reasons = groupReasons(machines).map(
+    ({ reasons }) => `${pluralize(reasons.length, 'machine')}: ${reasons[0].text}`,
   )
   const message = lines[0] ?? `${name} waits for a machine`
   return { kind: 'waiting', about: name, message, reasons, next: `fleetctl why ${name}` }

@@ -10,17 +10,8 @@ const good = (about: HostCheck['about'], message: string): HostCheck => ({ about
 
 /** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, ports, the store and fleetd. */
 export async function checkHost(probe: HostProbe): Promise<readonly HostCheck[]> {
-  const checks = [
-    checkSystemd,
-    checkCgroups,
-    checkClock,
-    checkNames,
-    checkSelinux,
-    checkDisk,
-    checkNetwork,
-    checkFleetd,
-  ]
-  return (await Promise.all(checks.map((check) => check(probe)))).flat()
+  const local = [checkSystemd, checkCgroups, checkClock, checkNames, checkSelinux, checkDisk]
+  return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
 
 async function checkSystemd({ run }: HostProbe): Promise<HostCheck> {
@@ -50,12 +41,8 @@ async function checkClock({ run }: HostProbe): Promise<HostCheck> {
   if (answer === 'yes') return good('clock', 'the clock is synchronized')
   const message =
     'the clock is not synchronized: certificates look expired or not yet valid, and logs cannot be compared'
-  return {
-    about: 'clock',
-    state: 'warning',
-    message,
-    hint: 'apt-get install systemd-timesyncd && timedatectl set-ntp true',
-  }
+  const hint = 'apt-get install systemd-timesyncd && timedatectl set-ntp true'
+  return { about: 'clock', state: 'warning', message, hint }
 }
 
 async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheck[]> {
@@ -67,12 +54,8 @@ async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonl
   }
   if (own.length === 0) {
     const hint = `add this line to /etc/hosts: 127.0.1.1 ${hostName}`
-    parts.push({
-      about: 'names',
-      state: 'warning',
-      message: `the name of this machine, ${hostName}, has no address`,
-      hint,
-    })
+    const message = `the name of this machine, ${hostName}, has no address`
+    parts.push({ about: 'names', state: 'warning', message, hint })
   }
   return parts.length > 0 ? parts : [good('names', `localhost and ${hostName} have addresses`)]
 }
@@ -93,11 +76,9 @@ async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<r
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
   const full = places.flatMap(({ path, free }): readonly HostCheck[] => {
-    const isFull = free !== undefined && free < (path === '/run' ? 16 * mebibyte : freeMin)
-    const message = `${path} has only ${Math.floor((free ?? 0) / mebibyte)} MiB left`
-    return isFull
-      ? [{ about: 'disk', state: 'error', message, hint: `make room: du -xh ${path} | sort -h | tail` }]
-      : []
+    if (free === undefined || free >= (path === '/run' ? 16 * mebibyte : freeMin)) return []
+    const message = `${path} has only ${Math.floor(free / mebibyte)} MiB left`
+    return [{ about: 'disk', state: 'error', message, hint: `make room: du -xh ${path} | sort -h | tail` }]
   })
   return full.length > 0 ? full : [good('disk', 'there is room in /var/lib and /run')]
 }

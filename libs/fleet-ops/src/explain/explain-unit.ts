@@ -1,6 +1,7 @@
 /**
  * Answers `why` for a unit name. Explains the stored unit or, if there is none, the local file as if it were started.
  */
+
 import { orUnsupported } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
@@ -31,13 +32,8 @@ export async function explainUnit(
   const unit = snapshot.units.get(name)
   if (unit !== undefined && explanation !== 'no-such-unit')
     return ok({ snapshot, answer: explainStoredUnit(explanation, unit, snapshot, sourceOf(unit, argument, files)) })
-  const { outcome } = planSubmission({
-    verb: 'start',
-    replace: false,
-    units: [argument],
-    remote: snapshot.units,
-    files,
-  })
+  const remote = snapshot.units
+  const { outcome } = planSubmission({ verb: 'start', replace: false, units: [argument], remote, files })
   const [step] = outcome.ok ? outcome.value : []
   if (step !== undefined && step.kind !== 'keep') {
     const source = sourceOf({ name, options: step.options }, argument, files)

@@ -1,16 +1,11 @@
 /** Groups the scheduler's verdicts for a unit, so that a thousand machines can be shown in a few lines. */
 
+import type { MachineVerdict } from '@cluster/fleet-api/browser'
 import { type Explanation, verdictText } from '@cluster/scheduler'
 import { createFileLines, type FileLine, type Sources } from '../files/unit-source.ts'
 
 /** The scheduler's verdict on running a unit on one machine. */
-export type MachineReason = {
-  readonly machineId: string
-  readonly fits: boolean
-  /** Name of the deciding rule. Programs should test this, not `text`. */
-  readonly rule: string
-  /** The verdict as a sentence. */
-  readonly text: string
+export type MachineReason = Omit<MachineVerdict, 'verdict'> & {
   /** The deciding line of a unit file; absent if the verdict does not come from one. */
   readonly line?: FileLine | undefined
 }
@@ -19,8 +14,7 @@ export type MachineReason = {
 export type ReasonGroup = {
   readonly fits: boolean
   readonly rule: string
-  /** Never empty. */
-  readonly reasons: readonly MachineReason[]
+  readonly reasons: Group<MachineReason>
 }
 
 /** Converts the verdicts of an explanation, and adds the deciding line to each. */
@@ -46,16 +40,15 @@ export function groupReasons(reasons: readonly MachineReason[]): readonly Reason
       const byText = groupBy(group, ({ text }) => text)
       return byText.length <= wordingsMax ? byText : [group]
     })
-    .flatMap((group) => {
-      const [first] = group
-      return first === undefined ? [] : [{ fits: first.fits, rule: first.rule, reasons: group }]
-    })
+    .map((group) => ({ fits: group[0].fits, rule: group[0].rule, reasons: group }))
     .sort((one, other) => Number(other.fits) - Number(one.fits) || other.reasons.length - one.reasons.length)
 }
 
+type Group<Item> = readonly [Item, ...Item[]]
+
 /** Groups items by key, in order of first appearance. */
-export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): readonly (readonly Item[])[] {
-  const groups = new Map<string, Item[]>()
+export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): readonly Group<Item>[] {
+  const groups = new Map<string, [Item, ...Item[]]>()
   for (const item of items) {
     const key = keyOf(item)
     const group = groups.get(key)

@@ -4,13 +4,13 @@ import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
 import { fileLineText, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { reasonOf } from '../wait/unit-status.ts'
+import { groupBy } from './machine-reasons.ts'
 
-export type ReasonStyle = {
+type ReasonStyle = {
   /** Returns the label of a machine. */
   readonly cell: (machineId: string) => string
   /** The unit's text, to cite the reason's line by file and number. */
   readonly source?: UnitSource | undefined
-  readonly indent?: string
 }
 
 /**
@@ -18,25 +18,13 @@ export type ReasonStyle = {
  *
  * @param what the start of each heading: `web.service failed`
  */
-export function reasonLines(
-  what: string,
-  states: readonly FleetUnitState[],
-  { cell, source, indent = '  ' }: ReasonStyle,
-): readonly string[] {
-  const groups = new Map<string, { readonly reason: UnitReason; readonly machines: string[] }>()
-  for (const state of states) {
-    const reason = reasonOf(state)
-    const key = JSON.stringify([reason.text, reason.line, reason.hint])
-    const group = groups.get(key) ?? { reason, machines: [] }
-    groups.set(key, { ...group, machines: [...group.machines, state.machineId] })
-  }
-  return [...groups.values()].flatMap(({ reason, machines }) => {
-    const [first = '', ...others] = machines
+export function reasonLines(what: string, states: readonly FleetUnitState[], style: ReasonStyle): readonly string[] {
+  const reported = states.map((state) => ({ machineId: state.machineId, reason: reasonOf(state) }))
+  const groups = groupBy(reported, ({ reason }) => JSON.stringify([reason.text, reason.line, reason.hint]))
+  return groups.flatMap(([{ machineId, reason }, ...others]) => {
     const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'more machine')}`
-    return [
-      `${what} on ${cell(first)}${more}: ${reason.text}`,
-      ...reasonDetails(reason, source).map((line) => indent + line),
-    ]
+    const details = reasonDetails(reason, style.source).map((line) => `  ${line}`)
+    return [`${what} on ${style.cell(machineId)}${more}: ${reason.text}`, ...details]
   })
 }
 

@@ -1,5 +1,6 @@
 /** Translates a what-if question into changes that the scheduler can plan. */
 
+import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type ClusterChange,
@@ -10,8 +11,8 @@ import {
   machineSets,
   type Planner,
 } from '@cluster/scheduler'
-import { match, P } from 'ts-pattern'
-import { type ClusterSnapshot, type ListedUnit, plannedUnits } from '../cluster/cluster-snapshot.ts'
+import { match } from 'ts-pattern'
+import { type ClusterSnapshot, plannedUnits } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { sourceOf, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
@@ -119,16 +120,11 @@ function planUnits(
     if (!isEdit && snapshot.units.has(unit)) return err({ kind: 'unit-is-there', unit })
   }
   const remote = isEdit ? asInactive(snapshot.units) : snapshot.units
-  const { outcome, notices } = planSubmission({
-    verb: isEdit ? 'submit' : 'start',
-    replace: isEdit,
-    units,
-    files,
-    remote,
-  })
+  const verb = isEdit ? 'submit' : 'start'
+  const { outcome, notices } = planSubmission({ verb, replace: isEdit, units, files, remote })
   if (!outcome.ok) return err({ kind: 'refused', refusal: outcome.error })
   const sources = new Map<string, UnitSource>()
-  const put: ListedUnit[] = []
+  const put: FleetUnit[] = []
   for (const step of outcome.value) {
     if (step.kind === 'keep') continue
     const { unit: name, options } = step
@@ -147,7 +143,7 @@ function planUnits(
 function unitChanges(
   planner: Planner,
   snapshot: ClusterSnapshot,
-  put: readonly ListedUnit[],
+  put: readonly FleetUnit[],
   removed: readonly string[] = [],
 ): readonly ClusterChange[] {
   const after = new Map([...snapshot.units, ...put.map((unit) => [unit.name, unit] as const)])
@@ -207,19 +203,12 @@ export function questionText(
   const event = match(question)
     .with({ kind: 'drain' }, ({ machines }) => `${are(machines.map(nameOf))} drained`)
     .with({ kind: 'lose' }, ({ machines }) => `${are(machines.map(nameOf))} lost`)
-    .with(
-      { kind: 'lose-sets', which: { kind: 'any' } },
-      ({ which: { count } }) =>
-        `any ${count} of ${pluralize(machineCount, 'machine')} ${count === 1 ? 'is' : 'are'} lost`,
-    )
-    .with(
-      { kind: 'lose-sets', which: { kind: 'metadata', value: P.string } },
-      ({ which: { key, value } }) => `all of ${key}=${value} are lost`,
-    )
-    .with(
-      { kind: 'lose-sets', which: { kind: 'metadata' } },
-      ({ which }) => `all machines of one ${which.key} are lost`,
-    )
+    .with({ kind: 'lose-sets' }, ({ which }) => {
+      if (which.kind === 'any')
+        return `any ${which.count} of ${pluralize(machineCount, 'machine')} ${which.count === 1 ? 'is' : 'are'} lost`
+      const { key, value } = which
+      return value === undefined ? `all machines of one ${key} are lost` : `all of ${key}=${value} are lost`
+    })
     .with({ kind: 'add-machine' }, ({ count, metadata }) => {
       const words = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
       return `there were ${pluralize(count, 'more machine')}${words.length === 0 ? '' : ` with ${words.join(' ')}`}`

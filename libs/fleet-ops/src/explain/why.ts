@@ -2,6 +2,8 @@
  * Explains the scheduling of a unit: fleetd's answer, extended by the deciding lines of unit files and by changes that
  * would help.
  */
+
+import type { FleetUnit, UnitExplanation } from '@cluster/fleet-api/browser'
 import {
   createPlanner,
   type Explanation,
@@ -11,15 +13,9 @@ import {
   type Planner,
   type Remedy,
   remedyText,
-  type Verdict,
 } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import {
-  type ClusterSnapshot,
-  type ListedUnit,
-  plannedUnits,
-  stateForOriginalFleet,
-} from '../cluster/cluster-snapshot.ts'
+import { type ClusterSnapshot, plannedUnits, stateForOriginalFleet } from '../cluster/cluster-snapshot.ts'
 import { createFileLines, sourcesIn, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { type MachineReason, reasonsOf } from './machine-reasons.ts'
@@ -34,19 +30,7 @@ export type TestedRemedy = {
   readonly unplaced: readonly string[]
 }
 
-/** fleetd's answer to `why`. */
-export type DaemonExplanation = {
-  readonly unit: string
-  /** The kind of the scheduler's `Situation`. A newer fleetd may send other values. */
-  readonly situation: string
-  readonly machineId?: string | undefined
-  /** The explanation as lines of text. `summary` leaves out the verdicts of single machines. */
-  readonly lines: readonly string[]
-  readonly summary: readonly string[]
-  readonly machines: readonly (Omit<MachineReason, 'line'> & { readonly verdict?: Verdict | undefined })[]
-}
-
-export type WhyAnswer = Omit<DaemonExplanation, 'machines'> & {
+export type WhyAnswer = Omit<UnitExplanation, 'machines'> & {
   /** False if the unit is only a local file, and the answer predicts its start. */
   readonly isSubmitted: boolean
   readonly reasons: readonly MachineReason[]
@@ -63,8 +47,8 @@ export type WhyAnswer = Omit<DaemonExplanation, 'machines'> & {
  *   here.
  */
 export function explainStoredUnit(
-  told: DaemonExplanation | 'unsupported',
-  unit: ListedUnit,
+  told: UnitExplanation | 'unsupported',
+  unit: FleetUnit,
   snapshot: ClusterSnapshot,
   source: UnitSource,
 ): WhyAnswer {
@@ -107,7 +91,7 @@ export function explainIfStarted(
   }
 }
 
-const answerOf = ({ unit, situation, lines, summary }: Explanation): Omit<DaemonExplanation, 'machines'> => ({
+const answerOf = ({ unit, situation, lines, summary }: Explanation): Omit<UnitExplanation, 'machines'> => ({
   unit,
   situation: situation.kind,
   machineId: situation.kind === 'placed' ? situation.machine : undefined,

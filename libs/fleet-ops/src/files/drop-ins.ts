@@ -1,19 +1,14 @@
 /** Selects the drop-ins next to a unit file, such as `web.service.d/10-memory.conf`. */
-import { createUnitTree, findDropIns, systemSearchPath } from '@cluster/unit-file'
 
-export type DropInPath = {
-  /** Relative to the unit file's folder. */
-  readonly path: string
-  /** True for `NAME.d/`; false if the drop-in is shared through a template, a name prefix or the unit type. */
-  readonly isOwn: boolean
-}
+import { createUnitTree, findDropIns, systemSearchPath } from '@cluster/unit-file'
+import type { FoundDropIn } from './unit-argument.ts'
 
 /**
- * Returns the files that systemd would apply to the unit, in systemd's order.
+ * Returns the files that systemd would apply to the unit, in systemd's order. Paths are relative like `files`.
  *
  * @param files the contents of the `*.d` folders, relative to the unit file's folder
  */
-export function selectDropIns(files: readonly string[], unit: string): readonly DropInPath[] {
+export function selectDropIns(files: readonly string[], unit: string): readonly Omit<FoundDropIn, 'file'>[] {
   const tree = createUnitTree(files.map((path) => ({ path: `/${path}`, content: path })))
   const places = findDropIns(tree, { ...systemSearchPath, directories: [''] }, { id: unit, names: [unit] })
   return places.map((place) => ({ path: place.slice(1), isOwn: place.startsWith(`/${unit}.d/`) }))

@@ -15,7 +15,7 @@ import {
 } from '@cluster/quadlet'
 import { hasFleetUnitType } from '@cluster/unit-file'
 import { isQuadletArgument, quadletSuffix } from './quadlet-types.ts'
-import type { UnitFileReader } from './read-unit-files.ts'
+import { memoryFiles, type UnitFileReader } from './read-unit-files.ts'
 import { isTemplate } from './unit-argument.ts'
 
 export type QuadletArguments = {
@@ -78,19 +78,11 @@ export async function unitsForQuadlet(
       isAsked(path) && (use === 'submit' || instance !== undefined || !isTemplate(name))
     expanded.push(...units.filter(isMeant).map(({ name }) => `${folder}${nameOf(name, instance)}`))
   }
-  return {
-    args: expanded,
-    files: {
-      ...files,
-      read: async (path) => {
-        const text = texts.get(path)
-        return text === undefined ? await files.read(path) : { kind: 'text', text }
-      },
-      // The generated text already includes the Quadlet file's drop-ins.
-      dropIns: async (path) => (texts.has(path) ? [] : await files.dropIns(path)),
-    },
-    problems,
-  }
+  const generated = memoryFiles(texts)
+  const readerOf = (path: string): UnitFileReader => (texts.has(path) ? generated : files)
+  // A generated text already includes the Quadlet file's drop-ins.
+  const dropIns = (path: string) => readerOf(path).dropIns(path)
+  return { args: expanded, files: { ...files, read: (path) => readerOf(path).read(path), dropIns }, problems }
 }
 
 /**
@@ -126,11 +118,10 @@ const isFolder = { kind: 'folder' } as const
 const nameOf = (unit: string, instance: string | undefined): string =>
   instance === undefined ? unit : unit.replace('@.', `@${instance}.`)
 
+type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedSet; readonly instance?: string }
+
 /** Reads and drafts the units of one argument; `undefined` for a folder without Quadlet files. */
-async function readQuadlet(
-  arg: string,
-  files: UnitFileReader,
-): Promise<{ readonly folder: string; readonly draft: TranslatedSet; readonly instance?: string } | undefined> {
+async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuadlet | undefined> {
   const folder = arg.slice(0, arg.lastIndexOf('/') + 1)
   const name = arg.slice(folder.length)
   const found = await quadletFilesIn(files, folder)
@@ -152,12 +143,7 @@ async function readQuadlet(
   return hasOwn ? { folder, draft } : { folder, draft, instance }
 }
 
-function refused(
-  folder: string,
-  path: string,
-  message: string,
-  remedy: string,
-): { readonly folder: string; readonly draft: TranslatedSet } {
+function refused(folder: string, path: string, message: string, remedy: string): ReadQuadlet {
   const problem = { severity: 'error', kind: 'missing-file', path, line: 1, message, remedy } as const
   const set: QuadletSet = { name: '', files: [] }
   return { folder, draft: { set, services: [], problems: [problem], beside: [] } }

@@ -1,14 +1,14 @@
 /** Reads the local files of the units that a command names. */
+
 import { hasFleetUnitType } from '@cluster/unit-file'
 import {
   candidatePaths,
   type FoundDropIn,
   type FoundFile,
   isPattern,
-  siblingPath,
-  templateOf,
   type UnitArgument,
   type UnitFiles,
+  withTemplatePath,
 } from './unit-argument.ts'
 
 /** The port to local unit files. fleetctl implements it with the file system; see also {@link memoryFiles}. */
@@ -37,16 +37,8 @@ export const memoryFiles = (texts: ReadonlyMap<string, string>): UnitFileReader 
 /** Reads every file that `planSubmission` may need: the unit files, their templates and their drop-ins. */
 export async function readUnitFiles(files: UnitFileReader, units: readonly UnitArgument[]): Promise<UnitFiles> {
   const places = units.flatMap(candidatePaths)
-  const paths = units.flatMap((unit) => {
-    const template = templateOf(unit.name)
-    return candidatePaths(unit).flatMap((path) =>
-      template === undefined ? [path] : [path, siblingPath(path, template)],
-    )
-  })
-  const readAll = async <Read>(
-    from: readonly string[],
-    read: (path: string) => Promise<Read>,
-  ): Promise<ReadonlyMap<string, Read>> =>
+  const paths = units.flatMap((unit) => candidatePaths(unit).flatMap((path) => withTemplatePath(path, unit.name)))
+  const readAll = async <Read>(from: readonly string[], read: (path: string) => Promise<Read>) =>
     new Map(await Promise.all([...new Set(from)].map(async (path) => [path, await read(path)] as const)))
   const [texts, dropIns] = await Promise.all([readAll(paths, files.read), readAll(places, files.dropIns)])
   return { files: texts, dropIns }

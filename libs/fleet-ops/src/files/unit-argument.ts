@@ -46,6 +46,12 @@ export function templateOf(name: string): string | undefined {
   return parts?.isInstance === true ? parts.template : undefined
 }
 
+/** The path of a unit's file and, for an instance, that of the template in the same folder. */
+export function withTemplatePath(path: string, name: string): readonly string[] {
+  const template = templateOf(name)
+  return template === undefined ? [path] : [path, siblingPath(path, template)]
+}
+
 export const isTemplate = (name: string): boolean => parseFleetName(name)?.isTemplate === true
 
 const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)

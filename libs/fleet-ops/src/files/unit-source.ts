@@ -2,10 +2,11 @@
  * Finds the text that messages cite line numbers from: the local file if it matches the stored unit, otherwise the
  * stored text.
  */
+import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { createRuleLines, type Verdict } from '@cluster/scheduler'
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
-import type { ClusterSnapshot, ListedUnit } from '../cluster/cluster-snapshot.ts'
-import { siblingPath, templateOf, type UnitArgument, type UnitFiles } from './unit-argument.ts'
+import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { type UnitArgument, type UnitFiles, withTemplatePath } from './unit-argument.ts'
 
 /** A line of a unit's text. */
 export type FileLine = {
@@ -20,7 +21,7 @@ export type FileLine = {
 /** The text of a unit, and the file name to cite it by. */
 export type UnitSource = { readonly file: string; readonly text: string }
 
-type Content = Pick<ListedUnit, 'name' | 'options'>
+type Content = Pick<FleetUnit, 'name' | 'options'>
 
 /** Returns the local unit file or template if it has exactly these options, otherwise the stored text. */
 export function sourceOf(
@@ -28,9 +29,8 @@ export function sourceOf(
   { path }: Pick<UnitArgument, 'path'>,
   { files }: Pick<UnitFiles, 'files'>,
 ): UnitSource {
-  const template = templateOf(name)
   const hash = hashOptions(options)
-  for (const file of [path, ...(template === undefined ? [] : [siblingPath(path, template)])]) {
+  for (const file of withTemplatePath(path, name)) {
     const found = files.get(file)
     if (found?.kind !== 'text') continue
     const read = readOptions(found.text)

@@ -111,16 +111,11 @@ export async function findUnits(
   names: readonly string[],
   signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, FleetUnit>> {
-  const found = new Map<string, FleetUnit>()
-  if (names.length > singleRequestsMax) {
-    const wanted = new Set(names)
-    for (const unit of await fleet.listUnits(signal)) if (wanted.has(unit.name)) found.set(unit.name, unit)
-    return found
-  }
-  for (const unit of await Promise.all(names.map((name) => fleet.getUnit(name, signal)))) {
-    if (unit !== undefined) found.set(unit.name, unit)
-  }
-  return found
+  const wanted = new Set(names)
+  const units = await (names.length > singleRequestsMax
+    ? fleet.listUnits(signal)
+    : Promise.all(names.map((name) => fleet.getUnit(name, signal))))
+  return new Map(units.flatMap((unit) => (unit !== undefined && wanted.has(unit.name) ? [[unit.name, unit]] : [])))
 }
 
 /** Reads the published states of the named units. @throws FleetApiError */
@@ -145,11 +140,10 @@ export async function findUnitsToDestroy(
   names: readonly string[],
   signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, FleetUnit | 'unreadable'>> {
-  const readable =
-    names.length > singleRequestsMax ? await findUnits(fleet, names, signal) : new Map<string, FleetUnit>()
-  const found = new Map<string, FleetUnit | 'unreadable'>(readable)
+  const listed = names.length > singleRequestsMax ? await findUnits(fleet, names, signal) : []
+  const found = new Map<string, FleetUnit | 'unreadable'>(listed)
   // Lists omit corrupt units, so request each missing name separately.
-  for (const name of names.filter((name) => !readable.has(name))) {
+  for (const name of names.filter((name) => !found.has(name))) {
     const unit = await fleet.getUnit(name, signal).catch((error: unknown) => {
       if (isClusterError(error, 'fleet-api/server-failed')) return 'unreadable' as const
       throw error

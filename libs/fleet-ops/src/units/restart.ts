@@ -4,7 +4,7 @@ import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { Operation, RestartEvent } from '../events.ts'
 import { storedSource, type UnitSource } from '../files/unit-source.ts'
-import { type StartingUnit, type StartWaitOptions, waitForStart } from '../wait/wait-for-start.ts'
+import { type StartingUnit, type StartWaitOptions as Wait, waitForStart } from '../wait/wait-for-start.ts'
 import { findStates } from './lookup.ts'
 import { relaunch } from './relaunch.ts'
 
@@ -45,29 +45,21 @@ export async function* restartUnits(
   return !hasFailed
 }
 
-async function* startLoaded(context: OpsContext, unit: StartingUnit, wait: StartWaitOptions): Operation<RestartEvent> {
+async function* startLoaded(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
   yield { kind: 'starting-loaded', unit: unit.name }
   await context.fleet.setTargetState(unit.name, 'launched', context.signal)
   yield { kind: 'restart-requested', unit: unit.name }
   return yield* waitForStart(context, [unit], wait)
 }
 
-async function* restartScheduled(
-  context: OpsContext,
-  unit: StartingUnit,
-  wait: StartWaitOptions,
-): Operation<RestartEvent> {
+async function* restartScheduled(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
   const starting = yield* relaunch(context, unit, { kind: 'restart' }, wait.timeoutMs)
   yield { kind: 'restart-requested', unit: unit.name }
   return starting !== undefined && (yield* waitForStart(context, [starting], wait))
 }
 
 /** One machine at a time, so that the unit is never down on all of them. */
-async function* restartGlobal(
-  context: OpsContext,
-  unit: StartingUnit,
-  wait: StartWaitOptions,
-): Operation<RestartEvent> {
+async function* restartGlobal(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
   const { name, statesBefore } = unit
   if (statesBefore.some((state) => state.report === undefined)) {
     yield { kind: 'global-restart-unsupported', unit: name }

@@ -3,6 +3,7 @@
  * if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
 import { type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
+import { triggeredBy } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'
@@ -10,7 +11,6 @@ import type { Operation, StopEvent } from '../events.ts'
 import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from '../wait/poll-units.ts'
 import { checkStop, type ExpectedStop } from '../wait/stop-outcome.ts'
 import { isActive, type UnitStatus } from '../wait/unit-status.ts'
-import { triggersOf } from './triggers.ts'
 
 export type StopOptions = {
   /** `stop` keeps the unit loaded on its machine; `unload` removes it from the machine. */
@@ -138,11 +138,8 @@ async function* waitForStop(
       ends.set(unit, outcome.kind)
       if (outcome.kind === 'failed')
         return { isDone: true, events: [{ kind: 'stop-failed', unit, states: outcome.states }] }
-      return {
-        isDone: true,
-        events:
-          expected.isGlobal || outcome.kind === 'unknown' ? [] : [{ kind: 'reached', unit, currentState, machineId }],
-      }
+      if (expected.isGlobal || outcome.kind === 'unknown') return { isDone: true }
+      return { isDone: true, events: [{ kind: 'reached', unit, currentState, machineId }] }
     }
   }
   const checkers = new Map(units.map((unit) => [unit.name, checkerOf(unit)]))
@@ -159,6 +156,12 @@ async function* waitForStop(
   yield { kind: 'stop-wait-ended', stopped, timedOut }
   return timedOut.length + failed.length + endedAs('lost').length === 0
 }
+
+/** Names of the launched sockets, timers, paths and automounts that can start a unit. */
+export const triggersOf = (unit: string, units: readonly FleetUnit[]): readonly string[] =>
+  units.flatMap(({ name, options, targetState }) =>
+    targetState === 'launched' && triggeredBy(name, options) === unit ? [name] : [],
+  )
 
 /** Like `systemctl stop`, warn about stopped units that a socket, timer or path can start again. */
 async function* findTriggers({ fleet, signal }: OpsContext, names: readonly string[]): AsyncGenerator<StopEvent> {

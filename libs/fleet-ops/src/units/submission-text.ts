@@ -2,8 +2,9 @@
  * Formats submission notices and errors. Where the original fleetctl has a message it is kept, because scripts compare
  * it.
  */
+
 import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
-import { match, P } from 'ts-pattern'
+import { match } from 'ts-pattern'
 import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
 import { fileLineText } from '../files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
@@ -101,47 +102,23 @@ function unknownType({ typed }: UnitArgument): readonly string[] {
     : [`${typed}: a cluster runs no units of type ${type}, only ${fleetUnitTypes.join(', ')}`]
 }
 
-const badUnitText = ({
-  unit,
-  path,
-  problem,
-  line,
-}: SubmissionError & { readonly kind: 'bad-unit' }): SubmissionErrorText =>
-  match({ ...problem, subject: subjectOf(problem.kind) })
-    .returnType<SubmissionErrorText>()
-    .with({ subject: 'name' }, ({ message, fleetMessage = message }) => ({
-      message: fleetMessage,
-      more: [],
-      hint: `${path}: rename the file`,
-    }))
-    .with({ subject: 'requirements', fleetMessage: P.string }, ({ fleetMessage, remedy }) => ({
-      message: fleetMessage,
-      more: [],
-      hint: `${path}: ${remedy}`,
-    }))
-    .with({ subject: 'requirements' }, ({ message, remedy }) => ({
-      message: `Unit ${unit}: ${message}`,
-      more: [`${path}: ${remedy}`],
-    }))
-    .with({ subject: 'text' }, ({ message, fleetMessage, remedy }) => ({
-      message: `failed getting Unit(${path}) from file: ${fleetMessage ?? message}`,
-      more: [fleetMessage === undefined || line === undefined ? remedy : fileLineText(line)],
-    }))
-    .exhaustive()
-
-function subjectOf(kind: UnitProblem['kind']): 'name' | 'requirements' | 'text' {
-  switch (kind) {
-    case 'bad-name':
-      return 'name'
-    case 'refused-combination':
-    case 'malformed-metadata':
-    case 'bad-quoting':
-    case 'bad-peer':
-    case 'unlikely-value':
-    case 'unknown-key':
-    case 'too-large':
-      return 'requirements'
-    default:
-      return 'text'
+function badUnitText({ unit, path, problem, line }: SubmissionError & { kind: 'bad-unit' }): SubmissionErrorText {
+  const { kind, message, fleetMessage, remedy } = problem
+  if (kind === 'bad-name') return { message: fleetMessage ?? message, more: [], hint: `${path}: rename the file` }
+  if (!requirementProblems.includes(kind)) {
+    const more = [fleetMessage === undefined || line === undefined ? remedy : fileLineText(line)]
+    return { message: `failed getting Unit(${path}) from file: ${fleetMessage ?? message}`, more }
   }
+  if (fleetMessage !== undefined) return { message: fleetMessage, more: [], hint: `${path}: ${remedy}` }
+  return { message: `Unit ${unit}: ${message}`, more: [`${path}: ${remedy}`] }
 }
+
+const requirementProblems: readonly UnitProblem['kind'][] = [
+  'refused-combination',
+  'malformed-metadata',
+  'bad-quoting',
+  'bad-peer',
+  'unlikely-value',
+  'unknown-key',
+  'too-large',
+]

@@ -2,6 +2,8 @@
  * Plans a submission: from the arguments, the stored units and the local files, decides which units to create, replace
  * or keep. Source: docs/rules/fleet.md §10.2.
  */
+
+import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles, isTargetState, type TargetState } from '@cluster/scheduler'
 import {
@@ -16,7 +18,7 @@ import {
   type UnitProblem,
   unrecognizedFleetKeys,
 } from '@cluster/unit-file'
-import { isGlobal, type ListedUnit } from '../cluster/cluster-snapshot.ts'
+import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import {
   candidatePaths,
   type FoundDropIn,
@@ -38,7 +40,7 @@ export type SubmissionInput = {
   readonly replace: boolean
   readonly units: readonly UnitArgument[]
   /** Units in the cluster by name: the named ones, and the templates of {@link templatesNeeded}. */
-  readonly remote: ReadonlyMap<string, ListedUnit>
+  readonly remote: ReadonlyMap<string, FleetUnit>
   readonly files: UnitFiles
 }
 
@@ -51,7 +53,7 @@ export type SubmissionStep =
       readonly isGlobal: boolean
     }
   /** The stored text stays. `isRefused`: it should have been replaced, but the unit's target state forbids that. */
-  | { readonly kind: 'keep'; readonly unit: ListedUnit; readonly isRefused?: true | undefined }
+  | { readonly kind: 'keep'; readonly unit: FleetUnit; readonly isRefused?: true | undefined }
 
 /** A warning or remark that does not stop the submission. `noticeText` formats it. */
 export type SubmissionNotice =
@@ -203,7 +205,7 @@ function badUnit({ name, path }: UnitArgument, problem: UnitProblem, texts: read
 function planExisting(
   input: SubmissionInput,
   unit: UnitArgument,
-  existing: ListedUnit,
+  existing: FleetUnit,
   notices: SubmissionNotice[],
 ): Step {
   const { name, path } = unit
@@ -287,7 +289,7 @@ function localSource(
   const place = isOwn ? path : siblingPath(path, template)
   const file = files.get(place)
   if (file === undefined || file.kind === 'absent') return { kind: 'absent' }
-  if (file.kind === 'unreadable') return { kind: 'refused', refusal: unreadable(place, file) }
+  if (file.kind === 'unreadable') return { kind: 'refused', refusal: { ...file, kind: 'unreadable-file', path: place } }
   const found = withDropIns({ path: place, text: file.text }, (dropIns.get(path) ?? []).filter(applies))
   if (!found.ok) return { kind: 'refused', refusal: found.error }
   const read = found.value.texts.map(({ text }) => readOptions(text))
@@ -301,7 +303,7 @@ function withDropIns(own: UnitFileText, dropIns: readonly FoundDropIn[]): Result
   const texts = [own]
   const adding: string[] = []
   for (const { path, file } of dropIns) {
-    if (file.kind === 'unreadable') return err(unreadable(path, file))
+    if (file.kind === 'unreadable') return err({ ...file, kind: 'unreadable-file', path })
     const text = file.kind === 'text' ? file.text : ''
     const read = readOptions(text)
     if (read.ok && read.value.length === 0) continue
@@ -315,17 +317,10 @@ function withDropIns(own: UnitFileText, dropIns: readonly FoundDropIn[]): Result
 export function localFileDiffers(
   files: UnitFiles,
   unit: Pick<UnitArgument, 'path' | 'name'>,
-  existing: ListedUnit,
+  existing: FleetUnit,
 ): boolean {
   const source = localSource(files, unit)
   return source.kind === 'found' && source.hash !== undefined && source.hash !== hashOptions(existing.options)
 }
-
-const unreadable = (path: string, { why, remedy }: FoundFile & { readonly kind: 'unreadable' }): SubmissionError => ({
-  kind: 'unreadable-file',
-  path,
-  why,
-  remedy,
-})
 
 const isAbsent = (file: FoundFile | undefined): boolean => file === undefined || file.kind === 'absent'

@@ -1,4 +1,5 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
+
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
 import { checkUnit, hashOptions, problemText, renderOptions, type UnitOption } from '@cluster/unit-file'
@@ -138,14 +139,8 @@ async function* send(
     } catch (error) {
       const done = submitted.flatMap(({ name, kept, isRetargeted }) => (kept && !isRetargeted ? [] : [name]))
       const remaining = steps.slice(index + 1).map(nameOf)
-      yield {
-        kind: 'send-failed',
-        unit,
-        sending: step.kind === 'keep' ? 'target-state' : 'text',
-        error,
-        done,
-        remaining,
-      }
+      const sending = step.kind === 'keep' ? 'target-state' : 'text'
+      yield { kind: 'send-failed', unit, sending, error, done, remaining }
       return undefined
     }
   }

@@ -1,4 +1,5 @@
 /** Suggests what an operator may have meant by an argument that names neither a unit nor a file. */
+
 import { hasFleetUnitType } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 import { quadletSuffix } from '../files/quadlet-types.ts'
@@ -21,9 +22,6 @@ export async function suggestArgument(
     return `${folder} is a folder; for all of it: fleetctl ${verb} ${folder}/`
   if (inside.some(hasFleetUnitType)) return `${folder} is a folder; for its units: fleetctl ${verb} ${folder}/*`
   const siblings = (await files.glob(siblingPath(argument.path, '*'))).filter(hasFleetUnitType)
-  return await didYouMean(
-    context,
-    argument,
-    siblings.map((file) => file.slice(file.lastIndexOf('/') + 1)),
-  )
+  const names = siblings.map((file) => file.slice(file.lastIndexOf('/') + 1))
+  return await didYouMean(context, argument, names)
 }

@@ -1,6 +1,7 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
-import { orUnsupported, type UnitExplanation } from '@cluster/fleet-api/browser'
-import { backoffMs, isClusterError } from '@cluster/prelude'
+
+import { isTransientError, orUnsupported, type UnitExplanation } from '@cluster/fleet-api/browser'
+import { backoffMs } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
 import type { UnitStatus } from './unit-status.ts'
@@ -35,8 +36,6 @@ export type UnitCheck<Event> = { readonly isDone: boolean; readonly events?: rea
 /** With more units than this, listing all units is cheaper than requesting each one. */
 const singleRequestsMax = 4
 
-const retryableCodes = ['unreachable', 'timeout', 'unavailable', 'server-failed'].map((code) => `fleet-api/${code}`)
-
 /**
  * Polls until `check` is done with every unit.
  *
@@ -63,7 +62,7 @@ export async function* pollUnits<Event = never>(
       return latest.size === 0
     },
     progress: (isFirst) => [{ kind: 'waiting', goal, isFirst, pending: pending() }],
-    isRetryable: (error) => isClusterError(error) && retryableCodes.includes(error.code),
+    isRetryable: isTransientError,
     firstPauseMs: names.length > singleRequestsMax ? 50 : 15,
     pauseMsMax: 250,
     timeoutMs,

@@ -1,4 +1,5 @@
 /** Waits for the result of a start or load: on the unit's machine, or on every machine that a global unit fits. */
+
 import type { FleetUnitState, UnitExplanation } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
@@ -47,12 +48,9 @@ export async function* waitForStart(
   options: StartWaitOptions,
 ): Operation<StartEvent> {
   const together = units.map(({ name }) => name)
-  const checkers = new Map(
-    units.map((unit) => [
-      unit.name,
-      (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together }),
-    ]),
-  )
+  const checkerOf = (unit: StartingUnit): Checker =>
+    (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together })
+  const checkers = new Map(units.map((unit) => [unit.name, checkerOf(unit)]))
   let hasFailed = false
   const timedOut = yield* pollUnits<StartEvent>(context, {
     names: together,
@@ -182,14 +180,7 @@ function checkerOn(
   { targetState, timeoutMs = originalStartTimeoutMs, together }: CheckOptions,
 ): StartChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
-  return createStartChecker({
-    targetState,
-    options,
-    expectedHash,
-    before,
-    // A machine that receives the unit only now starts it for its target state, and never takes the order.
-    order: before === undefined ? undefined : order,
-    together,
-    originalTimeoutMs: timeoutMs,
-  })
+  const expected = { targetState, options, expectedHash, before, together, originalTimeoutMs: timeoutMs }
+  // A machine that receives the unit only now starts it for its target state, and never takes the order.
+  return createStartChecker({ ...expected, order: before === undefined ? undefined : order })
 }
