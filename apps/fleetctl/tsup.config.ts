@@ -12,7 +12,7 @@ const rarelyNeeded = [
   'machines/host-units',
   'machines/process-log',
   'machines/store-client',
-  'machines/this-computer',
+  'machines/local-host',
   'machines/tunnel',
   'prompt',
   'watched-list',

@@ -16,7 +16,7 @@ const interruption = new AbortController()
 setMaxListeners(0, interruption.signal)
 
 // Loaded on demand: most commands only query fleetd and print.
-const computer = () => import('./machines/this-computer.ts')
+const computer = () => import('./machines/local-host.ts')
 let files: UnitFileReader | undefined
 const localFiles = async (): Promise<UnitFileReader> => {
   files ??= (await computer()).createFileReader(process.cwd())
@@ -45,7 +45,7 @@ const surroundings = (settings: Settings): Context => ({
     takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOver(...given),
     makeFolderFor: async (path) => (await computer()).makeFolderFor(path),
     forward: async (path, signal) =>
-      (await import('./machines/forward.ts')).forward(path, process.stdin, process.stdout, signal),
+      (await import('./machines/forward.ts')).pipeThroughSocket(path, process.stdin, process.stdout, signal),
     processMachines: async (folders) => (await computer()).findProcessMachines(folders),
     describeProcess: async (folder, unit) =>
       (await import('./machines/process-log.ts')).readProcessDescription(folder, unit),
@@ -55,8 +55,8 @@ const surroundings = (settings: Settings): Context => ({
     },
   },
   runProgram: async (argv, signal) => (await computer()).runProgram(argv, signal),
-  ask: async (question) => (await import('./prompt.ts')).ask(io, question, interruption.signal),
-  askPassword: async (question) => (await import('./prompt.ts')).askPassword(io, question, interruption.signal),
+  ask: async (question) => (await import('./prompt.ts')).promptLine(io, question, interruption.signal),
+  askPassword: async (question) => (await import('./prompt.ts')).promptPassword(io, question, interruption.signal),
   signal: interruption.signal,
   openFleet,
 })

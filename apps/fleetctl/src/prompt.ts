@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline'
 import { type Io, readPassword } from '@cluster/cli'
 
 /** Returns the next line of stdin, or `''` at its end. Rejects when the signal fires. */
-export async function ask(io: Io, question: string, signal: AbortSignal): Promise<string> {
+export async function promptLine(io: Io, question: string, signal: AbortSignal): Promise<string> {
   // `terminal: false`, because readline would otherwise swallow Ctrl-C.
   const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
   try {
@@ -19,5 +19,5 @@ export async function ask(io: Io, question: string, signal: AbortSignal): Promis
 }
 
 /** Like `ask`, without echo on a terminal. Without a terminal, no prompt is printed. */
-export const askPassword = (io: Io, question: string, signal: AbortSignal): Promise<string> =>
-  process.stdin.isTTY ? readPassword(question, io.stderr, process.stdin) : ask(io, '', signal)
+export const promptPassword = (io: Io, question: string, signal: AbortSignal): Promise<string> =>
+  process.stdin.isTTY ? readPassword(question, io.stderr, process.stdin) : promptLine(io, '', signal)

@@ -109,13 +109,13 @@ it.each([
     '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=zone=a,b\n',
     'write one pair for each value that will do: zone=a zone=b',
   ],
-])('%s is accepted, and told', async (_, text, words) => {
+])('%s is accepted with a warning', async (_, text, words) => {
   const world = createWorld()
   world.files.set('a.service', text)
   expect(await fleetctlIn(world, ['submit', 'a'])).toMatchObject({ exit: 0, stderr: expect.stringContaining(words) })
 })
 
-it.each([true, false])('what submit refuses is told with its line, on a terminal: %s', async (isTerminal) => {
+it.each([true, false])("on a terminal, submit's error cites the line: %s", async (isTerminal) => {
   const world = createWorld()
   world.files.set('a.service', '[Unit]\nDescription=x\nRestartAlways\n')
   const { stderr } = await fleetctlIn(world, ['submit', 'a'], { isTerminal })

@@ -25,7 +25,7 @@ const well: HostProbe = {
   trustFilesIn: machineFilesIn,
 }
 
-it('doctor: a machine that is well', async () => {
+it('doctor finds no fault on a healthy machine', async () => {
   const parts = await checkHost(well)
   expect(parts.filter(({ state }) => state !== 'good')).toEqual([])
   expect(parts.filter(({ about }) => about === 'store').map(({ message }) => message)).toEqual([
@@ -68,12 +68,12 @@ it.each<[string, Partial<HostProbe>, string, string]>([
 it.each<[string, Partial<HostProbe>]>([
   ['fleetctl cluster init', { read: async () => '', ask: async () => new Error('refused') }],
   ['most members of its store', { askFleetd: async () => new FleetApiError('fleet-api/timeout', 'silence') }],
-])('doctor knows a machine that waits for: %s', async (hint, change) => {
+])('doctor recognises a machine that waits for: %s', async (hint, change) => {
   const errors = (await checkHost({ ...well, ...change })).filter(({ state }) => state === 'error')
   expect(errors).toMatchObject([{ hint: expect.stringContaining(hint) }])
 })
 
-it('doctor: a machine that has joined shows its store the certificate of its cluster', async () => {
+it("doctor uses the cluster's client certificate on a machine that has joined", async () => {
   const conf = 'trust_dir = "/var/lib/fleet/trust"\netcd_servers = "https://10.0.0.1:2379"\n'
   const shown: unknown[] = []
   await checkHost({

@@ -98,7 +98,7 @@ it('status says only once that a store member is away', async () => {
   expect((await fleetctlIn(world, ['status'])).stdout.match(/the store member at/g)).toHaveLength(1)
 })
 
-it('status of a store without a majority says who is missing', async () => {
+it('status of a store without a quorum names the missing members', async () => {
   const world = await runningWorld()
   world.cluster.store = { mayFail: -1, members: members(0, undefined, undefined) }
   const seen = await fleetctlIn(world, ['status'])
@@ -106,7 +106,7 @@ it('status of a store without a majority says who is missing', async () => {
   expect(seen.stdout).toMatchSnapshot()
 })
 
-it('status of a cluster that nobody can ask says so', async () => {
+it('status reports an unreachable fleetd', async () => {
   const world = await runningWorld()
   world.cluster.engine = first
   world.cluster.failWith = () => new Error('fleetd is away')

@@ -27,17 +27,17 @@ it('a machine that has made a cluster of its own does not join another one', asy
   expect([exit, stderr]).toEqual([1, expect.stringContaining('this machine is in another cluster')])
 })
 
-it('the line is refused on the machine that has printed it', async () => {
+it('the join command is refused on the machine that printed it', async () => {
   const { fleetctl, token } = await firstMachine()
   const { exit, stderr } = await fleetctl('cluster join --store', token)
   expect([exit, stderr]).toEqual([1, expect.stringContaining('paste the line on the machine that is to join')])
 })
 
-it('makes no token that has ended already', async () => {
+it('refuses to create a token that has already expired', async () => {
   expect(await (await firstMachine()).fleetctl('token create --minutes 0')).toMatchObject({ exit: 2, stdout: '' })
 })
 
-it('only a machine whose certificate has ended can have missed a new authority', async () => {
+it('only a machine with an expired certificate can have missed a CA rotation', async () => {
   const [{ files, token }, other] = [await firstMachine(), await firstMachine()]
   const [own, unknown] = [readJoinToken(token), readJoinToken(other.token)]
   const endMs = +readCertificate(readFileSync(files.certFile)).notAfter

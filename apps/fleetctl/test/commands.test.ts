@@ -18,13 +18,13 @@ const changes = ({ cluster }: World): readonly string[] =>
   cluster.requests.filter((request) => /^(PUT|DELETE)/.test(request))
 
 describe('start', () => {
-  it('sends content and wish of a new unit together', async () => {
+  it('sends the content and the target state of a new unit in one request', async () => {
     const world = worldWith({ 'a.service': service() })
     expect(await fleetctlIn(world, ['start', 'a'])).toMatchObject({ exit: 0 })
     expect(changes(world)).toEqual(['PUT a.service options launched'])
   })
 
-  it('is done at once when the machine is, but for services that may still end in their first second', async () => {
+  it('returns as soon as the agent reports the start, which for a simple service takes one second', async () => {
     const world = worldWith({ 'a.service': service(), 'b.service': service('Type=notify') })
     expect((await fleetctlIn(world, ['start', 'b'])).elapsedMs).toBeLessThan(100)
     expect((await fleetctlIn(world, ['start', 'a'])).elapsedMs).toBeLessThan(1300)
@@ -56,7 +56,7 @@ describe('start', () => {
     expect(world.cluster.requests.length).toBeLessThan(60)
   })
 
-  it('says when interrupted that the wish stays', async () => {
+  it('says on Ctrl-C that the target state stays in effect', async () => {
     const world = worldWith({ 'a.service': service() })
     world.cluster.stuck.add('a.service')
     expect(await fleetctlIn(world, ['start', 'a'], { interruptAfterMs: 3000 })).toEqual({
@@ -67,14 +67,14 @@ describe('start', () => {
     })
   })
 
-  it('shows a person what it waits for', async () => {
+  it('shows the progress of the wait on a terminal', async () => {
     const world = worldWith({ 'a.service': service() })
     world.cluster.stuck.add('a.service')
     const { stderr } = await fleetctlIn(world, ['start', '--block-attempts=2', 'a'], { isTerminal: true })
     expect(stderr).toContain('waiting for a.service to start (1 s)')
   })
 
-  it('refuses a template of which there is a file only, without creating it', async () => {
+  it('refuses to start a local template, and does not submit it', async () => {
     const world = worldWith({ 'a@.service': service() })
     expect((await fleetctlIn(world, ['start', 'a@'])).exit).toBe(1)
     expect(changes(world)).toEqual([])
@@ -114,7 +114,7 @@ describe('a daemon that fails', () => {
     expect(stderr).toContain('Done before that: a.service; not done: c.service.')
   })
 
-  it('because of Ctrl-C in the middle of several units: the same', async () => {
+  it('by Ctrl-C between several units: lists what was done and what was not', async () => {
     const world = worldWith({ 'a.service': service(), 'b.service': service() })
     world.cluster.failWith = (request) =>
       request.startsWith('PUT b') ? new FleetApiError('fleet-api/aborted', 'given up') : undefined
@@ -125,7 +125,7 @@ describe('a daemon that fails', () => {
     ])
   })
 
-  it('while it is waited for is waited for itself, for a while', async () => {
+  it('during a wait is retried for a limited time', async () => {
     const world = worldWith({ 'a.service': service(), 'b.service': service() })
     let failures = 0
     const isWaiting = (request: string): boolean =>
@@ -141,7 +141,7 @@ describe('a daemon that fails', () => {
 })
 
 describe('stop and unload', () => {
-  it('go on with the others when one cannot be told', async () => {
+  it('continue with the other units when one request fails', async () => {
     const world = await started('a.service', 'b.service')
     world.cluster.failWith = (request) =>
       request.startsWith('PUT a') ? new FleetApiError('fleet-api/server-failed', 'HTTP 500') : undefined
@@ -156,7 +156,7 @@ describe('stop and unload', () => {
     expect(await fleetctlIn(world, ['stop', 'a'])).toMatchObject({ exit: 0, stdout: 'Unit a.service inactive\n' })
   })
 
-  it('do each unit once', async () => {
+  it('handle a unit that is named twice only once', async () => {
     const world = await started('a.service')
     const { stdout } = await fleetctlIn(world, ['stop', 'a', 'a.service'])
     expect(stdout.match(/Unit a\.service/g)).toHaveLength(1)
@@ -197,7 +197,7 @@ describe('JSON', () => {
   const json = async (world: World, ...argv: string[]): Promise<unknown> =>
     JSON.parse((await fleetctlIn(world, [...argv, '--output', 'json'])).stdout)
 
-  it('of start, stop and destroy tells what became of each unit, and nothing else', async () => {
+  it('of start, stop and destroy has one result per unit, and no other output', async () => {
     const world = worldWith({ 'a.service': service() })
     const machine = world.cluster.machines[0]?.id
     const about = { unit: 'a.service', machine }
@@ -232,7 +232,7 @@ describe('why', () => {
     expect((await fleetctlIn(await started('a.service'), ['why', 'a'])).stdout).toMatchSnapshot()
   })
 
-  it('asks the planner here when the daemon is an original one', async () => {
+  it('runs the planner locally when the daemon is an original one', async () => {
     const world = worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=disk=hdd') })
     await fleetctlIn(world, ['start', '--no-block', 'a'])
     world.cluster.isOriginal = true

@@ -35,7 +35,7 @@ describe('cordon and uncordon', () => {
     expect(world.cluster.cordons.size).toBe(0)
   })
 
-  it('do nothing when one machine is none, and uncordon one that is away', async () => {
+  it('change nothing if one machine is unknown, and uncordon a machine that is down', async () => {
     const world = await runningWorld()
     const wrong = await fleetctlIn(world, ['cordon', '1a', 'nobody'])
     expect(wrong).toMatchObject({ exit: 1, stdout: '' })
@@ -76,7 +76,7 @@ describe('cordon and uncordon', () => {
 })
 
 describe('drain', () => {
-  it('tells what moves, moves it, and ends when the machine is left', async () => {
+  it('previews the moves, makes them, and ends when the machine is empty', async () => {
     const world = await runningWorld()
     const { exit, stdout, stderr } = await fleetctlIn(world, ['drain', '--yes', '1a'])
     expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' })
@@ -86,7 +86,7 @@ describe('drain', () => {
     expect((await fleetctlIn(world, ['list-machines'])).stdout).toContain('draining')
   })
 
-  it('names what fits nowhere else, and fails for its sake', async () => {
+  it('names the units that fit nowhere else, and exits with 1', async () => {
     const world = await runningWorld()
     for (const machine of world.cluster.machines.slice(1)) machine.metadata = {}
     const { exit, stdout, stderr } = await fleetctlIn(world, ['drain', '--yes', '1a'])
@@ -119,7 +119,7 @@ describe('drain', () => {
     expect(changes(world)).toEqual([])
   })
 
-  it('says after its time what is still there, and after Ctrl-C what stays asked for', async () => {
+  it('lists the remaining units after the timeout, and says after Ctrl-C that the drain continues', async () => {
     const world = await runningWorld()
     const { tick } = world.cluster
     Object.assign(world.cluster, { tick: () => undefined })
@@ -153,7 +153,7 @@ describe('drain', () => {
     expect(stdout).toContain('2 units moved off')
   })
 
-  it('says what has ended and does not run again, and so does what-if', async () => {
+  it('names the units that have exited and will not run again, and so does what-if', async () => {
     const world = await runningWorld()
     world.files.set('once.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n')
     await fleetctlIn(world, ['start', 'once'])
@@ -221,7 +221,7 @@ describe('brake', () => {
     expect(changes(world)).toEqual(['DELETE brake', 'DELETE brake'])
   })
 
-  it('knows no other word', async () => {
+  it('refuses any other argument', async () => {
     expect(await fleetctlIn(createWorld(), ['brake', 'hold'])).toMatchObject({ exit: 2, stdout: '' })
   })
 })

@@ -123,7 +123,7 @@ describe('lint', () => {
     expect(stdout).toContain('UF089')
   })
 
-  it('judges by the systemd that is named', async () => {
+  it('checks against the version in --systemd-version', async () => {
     const path = put('x.service', `${good}RestartSteps=3\n`)
     expect((await lint(path)).stdout).toContain('UF010')
     expect((await lint('--systemd-version', '254', path)).stdout).toBe('')
@@ -166,7 +166,7 @@ describe('lint and submit give one answer', () => {
     expect(refused).toEqual(expect.arrayContaining(['UF001', 'UF002', 'UF004', 'UF106']))
   })
 
-  it('of a word in a line of its own', async () => {
+  it('of a line that is neither a section nor an option', async () => {
     const path = put('x.service', '[Service]\nExecStart=/bin/sleep 600\nRestartAlways\n')
     expect(await lint(path)).toMatchObject({
       exit: 1,
@@ -297,7 +297,7 @@ describe('lint of a file with very many findings', () => {
     })
   })
 
-  it('says nothing of what would not have been shown', async () => {
+  it('does not count omitted findings below --severity', async () => {
     const { stdout } = await lint('--max-findings', '1', '--severity', 'error', put('x.service', many))
     expect(stdout).not.toContain('not told')
   })

@@ -115,7 +115,7 @@ describe('list-units tells why a unit is in trouble', () => {
     return running
   }
 
-  it('below the table, whose columns scripts count', async () => {
+  it('below the table, because scripts rely on its columns', async () => {
     const { stdout, stderr } = await fleetctlIn(await troubled(), ['list-units', 'a', 'b'])
     expect(stdout).toBe(
       'UNIT\t\tMACHINE\t\t\tACTIVE\tSUB\n' +
@@ -197,7 +197,7 @@ describe('list-machines shows what is asked for', () => {
       stderr: expect.stringContaining('there is no machine xx'),
     }))
 
-  it('with host names to a person; scripts know three columns', async () => {
+  it('with host names on a terminal, and the original three columns otherwise', async () => {
     const running = await runningWorld()
     const heading = async (isTerminal: boolean) =>
       (await fleetctlIn(running, ['list-machines'], { isTerminal })).stdout.split('\n')[0]?.split(/\t+/)

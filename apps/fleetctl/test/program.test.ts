@@ -73,7 +73,7 @@ it('lists over HTTP', async () => {
   )
 })
 
-it('says once where a daemon was looked for that is not there, and what to do', async () => {
+it('names the endpoint of an unreachable daemon once, with a remedy', async () => {
   const { exit, stderr } = await run(['--endpoint', `unix://${folder}/none.sock`, 'list-units']).ended
   expect(exit).toBe(1)
   expect(stderr.split('\n')).toEqual([
@@ -181,7 +181,7 @@ it('ends with 130 when interrupted while it plans, with the worst so far', async
   expect(stderr === '' || stderr.startsWith('Interrupted after ')).toBe(true)
 })
 
-it('does not mind a reader that goes away', async () => {
+it('ignores a broken pipe on stdout', async () => {
   const machines = Array.from({ length: 20_000 }, (_, index) => ({ id: String(index).padStart(32, '0') }))
   const endpoint = await serve((_request, response) => response.end(JSON.stringify({ machines })))
   const script = `"$0" "$@" | head -1; exit "\${PIPESTATUS[0]}"`
@@ -190,7 +190,7 @@ it('does not mind a reader that goes away', async () => {
   expect([exit, stderr, stdout]).toEqual([0, '', '00000000...\t-\t-\n'])
 })
 
-it('what follows a log ends when its reader has gone, though nothing more is written', async () => {
+it('journal --follow ends when its pipe is closed, even while the log is quiet', async () => {
   const id = '9'.repeat(32)
   const endpoint = await serve((request, response) => {
     const { pathname } = new URL(request.url ?? '', 'http://x')
@@ -235,7 +235,7 @@ describe('--tunnel', () => {
     expect(await through('far.example.org:2222', endpoint)).toEqual(listed)
   })
 
-  it('says that there is no way, and ends', async () => {
+  it('reports that the tunnel cannot be opened, and exits', async () => {
     const { exit, stdout, stderr } = await through('refuses.example.org', 'unix:///var/run/fleet.sock')
     expect([exit, stdout]).toEqual([1, ''])
     expect(stderr).toBe(

@@ -71,7 +71,7 @@ it.each([
   expect(world.cluster.requests.filter((request) => request.startsWith('PUT'))).toEqual([])
 })
 
-it('containers: who forgets the slash behind a folder is told', async () => {
+it('containers: a folder without its trailing slash gets a hint', async () => {
   const { exit, stderr } = await fleetctlIn(worldWith(shop), ['start', 'shop'])
   expect([exit, stderr.split('\n')[1]]).toEqual([1, 'shop is a folder; for all of it: fleetctl start shop/'])
 })
@@ -117,7 +117,7 @@ it('containers: changes without effect are told, and a folder is destroyed whate
   expect(unitsIn(world)).toEqual([])
 })
 
-it('containers: files that are started one by one meet at the network that they share', async () => {
+it('containers: files that are started one by one share their network', async () => {
   const world = worldWith({
     'a.container': `${image}Volume=a.volume:/a\nNetwork=n.network\n`,
     'b.container': `${image}Volume=b.volume:/b\nNetwork=n.network\n`,

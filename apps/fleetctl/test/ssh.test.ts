@@ -42,7 +42,7 @@ it.each([
   expect(world.programs).toEqual([[...asks, '-l', 'core', '--', '10.77.0.12', ...command]])
 })
 
-it('ssh ends as the command does, and with 255 when there is no way', async () => {
+it("ssh exits with the command's code, and with 255 when the connection fails", async () => {
   const world = await runningWorld()
   world.runProgram = () => 7
   expect((await fleetctlIn(world, ['ssh', 'm2', 'exit', '7'])).exit).toBe(7)
@@ -108,7 +108,7 @@ it('logs in to the machine of --tunnel as the user that it names', async () => {
   expect(world.programs[0]?.join(' ')).toContain('-p 2022 -l ann -- far -l core -- 10.77.0.12')
 })
 
-it('tells a person which machines and units there are', async () => {
+it('suggests machines and units on a terminal', async () => {
   const world = await runningWorld()
   const told = async (name: string) => (await fleetctlIn(world, ['ssh', name, 'x'], { isTerminal: true })).stderr
   expect(await told('m2.exmaple.org')).toContain('did you mean m2.example.org')

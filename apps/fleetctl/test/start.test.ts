@@ -125,7 +125,7 @@ describe('a unit that no machine can run', () => {
     })
   })
 
-  it('that is global has its place on every machine that fits, of which there is none', async () => {
+  it('that is global is not a failure, although no machine fits', async () => {
     const world = worldWith({ 'gpu.service': `${nowhere}Global=true\n` })
     expect(await fleetctlIn(world, ['start', 'gpu'])).toMatchObject({
       exit: 0,
@@ -134,7 +134,7 @@ describe('a unit that no machine can run', () => {
   })
 })
 
-describe('a unit that is wanted launched already', () => {
+describe('a unit whose target state is launched already', () => {
   it('is started again when it has failed', async () => {
     const world = worldWith({ 'a.service': service('/bin/dies') })
     await fleetctlIn(world, ['start', 'a'])
@@ -181,7 +181,7 @@ describe('a unit that is wanted launched already', () => {
     expect(changes(world)).toEqual(['ORDER a.service start'])
   })
 
-  it('is a failure when the daemon takes no order for it, in its words', async () => {
+  it("fails with the daemon's message when the daemon refuses the order", async () => {
     const world = worldWith({ 'a.service': service('/bin/dies') })
     await fleetctlIn(world, ['start', 'a'])
     world.cluster.failWith = (request) =>
@@ -315,7 +315,7 @@ describe('files', () => {
     expect((await fleetctlIn(world, ['start', 'my.target'])).stderr).toContain('runs no units of type target')
   })
 
-  it('a pattern that means no file starts what the cluster has, templates aside', async () => {
+  it('a pattern that matches no file starts the matching stored units, except templates', async () => {
     const world = worldWith({ 'web@.service': service('/bin/sleep 1') })
     await fleetctlIn(world, ['submit', 'web@.service', 'web@1', 'web@2'])
     world.files.clear()

@@ -32,7 +32,7 @@ describe('through fleetd, without ssh', () => {
     expect((await fleetctlIn(world, ['journal', '--output', 'cat', 'b'])).stdout).toBe('ready\nhello\n')
   })
 
-  it('prints nothing of a log that could steer the terminal', async () => {
+  it('escapes control characters in a log', async () => {
     const world = await cluster()
     world.cluster.log = [{ timeMs: 0, message: '\u001b[2J\nnext' }]
     expect((await fleetctlIn(world, ['journal', '--output=cat', 'b'])).stdout).toBe('<U+001B>[2J\nnext\n')
@@ -85,7 +85,7 @@ describe('status', () => {
     expect(world.programs).toEqual([['systemctl', 'status', '-l', 'a.service']])
   })
 
-  it('asks through ssh elsewhere, without ever asking the person', async () => {
+  it('uses ssh in batch mode for another machine', async () => {
     const world = await cluster()
     await fleetctlIn(world, ['--ssh-username', 'root', 'status', '--ssh-port=2222', 'b'])
     expect(world.programs).toEqual([
@@ -98,7 +98,7 @@ describe('status', () => {
     ])
   })
 
-  it('believes any machine when told so', async () => {
+  it('accepts any host key with --strict-host-key-checking=false', async () => {
     const world = await cluster()
     await fleetctlIn(world, ['--strict-host-key-checking=false', 'status', 'b'])
     expect(world.programs[0]).toContain('StrictHostKeyChecking=no')
@@ -160,7 +160,7 @@ describe('status', () => {
     })
   })
 
-  it('suggests a name for one that is none', async () => {
+  it('suggests a name for an unknown unit', async () => {
     const world = await cluster()
     world.files.set('hello.service', text)
     await fleetctlIn(world, ['submit', 'hello'])
@@ -283,7 +283,7 @@ describe('journal', () => {
     })
   })
 
-  it('leaves odd words to the other side as they are', async () => {
+  it('quotes arguments for the remote shell', async () => {
     const world = await cluster()
     await fleetctlIn(world, ['journal', "--output=a b'c", 'b'])
     expect(world.programs[0]?.at(-1)).toBe("journalctl --unit b.service --no-pager -n 10 --output 'a b'\\''c'")
@@ -364,7 +364,7 @@ describe('where fleetd runs units as processes', () => {
     `)
   })
 
-  it('status calls a unit what its machine calls it, with specifiers filled in', async () => {
+  it('status shows the description with its specifiers expanded', async () => {
     const world = await processes()
     world.processDescriptions.set('a.service', 'Shop 7')
     const { stdout } = await fleetctlIn(world, ['--process-dir=/tmp/m1', 'status', 'a'])

@@ -90,7 +90,7 @@ describe('stop', () => {
   it.each([
     ['a unit that its machine could not start anew', 'bad-setting'],
     ['a unit that ends and is started over and over', 'exited'],
-  ])('of %s is not failed by that', async (_, kind) => {
+  ])('of %s succeeds despite that reason', async (_, kind) => {
     const world = await started({ 'a.service': service() })
     const reason = { kind, text: 'it is not well' }
     const running = world.cluster.units.get('a.service')?.running
@@ -138,13 +138,13 @@ describe('stop', () => {
     ['web', 'web@1.service'],
     ['web.sock', 'web@1.service'],
     ['web-admin.servce', 'web-admin.service'],
-  ])('of %s means %s, not all that begins so', async (typed, meant) => {
+  ])('of %s means %s, and is not a prefix', async (typed, meant) => {
     const world = await started({ 'web@1.service': service(), 'web-admin.service': service() })
     const { stderr } = await fleetctlIn(world, ['stop', typed])
     expect(stderr).toContain(`\nDid you mean ${meant}?\n`)
   })
 
-  it('of a name that is none is an error, with the nearest name; the others are stopped', async () => {
+  it('of an unknown unit is an error with a suggestion; the other units are stopped', async () => {
     const world = await started({ 'web-1.service': service(), 'web-2.service': service() })
     expect(await fleetctlIn(world, ['stop', 'web-3', 'web-1'])).toMatchObject({
       exit: 1,
@@ -209,7 +209,7 @@ describe('patterns mean units of the cluster, whatever lies in the current folde
     expect(stdout.match(/^# .*$/gm)).toEqual(['# web-1.service', '# web-2.service'])
   })
 
-  it('one that means none is an error', async () => {
+  it('a pattern without a match is an error', async () => {
     const world = await elsewhere()
     expect(await fleetctlIn(world, ['stop', 'mail-*'])).toMatchObject({
       exit: 1,
@@ -283,7 +283,7 @@ describe('restart', () => {
     expect(stderr).toContain('Not restarted: b.service.\n')
   })
 
-  it('says when the file here is another than what it restarts', async () => {
+  it('warns when the local file differs from the stored unit', async () => {
     const world = await started({ 'a.service': service() })
     world.files.set('a.service', service('Restart=always'))
     expect((await fleetctlIn(world, ['restart', 'a'])).stderr).toContain('fleetctl start --replace a.service\n')
@@ -304,7 +304,7 @@ describe('restart', () => {
       expect(world.cluster.requests.slice(stop, start)).toContain('STATES a.service')
     })
 
-    it('says when it ends in between that the unit is stopped', async () => {
+    it('says that the unit is left stopped if the wait times out between stop and start', async () => {
       const world = await original('a.service')
       world.cluster.stuck.add('a.service')
       const { exit, stderr } = await fleetctlIn(world, ['restart', '--block-attempts=1', 'a'])

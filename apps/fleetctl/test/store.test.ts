@@ -69,7 +69,7 @@ describe('store add', () => {
   const whole: FleetStore = { mayFail: 1, members: [member(1), member(2), member(3)] }
 
   it.each(['3c', '10.77.0.13', 'm3', 'https://10.77.0.13:2380', '10.77.0.13:2380'])(
-    'takes %s, and ends when it counts',
+    'takes %s, and ends when the member is a voter',
     async (name) => {
       looks(before, late({ name: '', behind: undefined }), late({ name: '', behind: 5000 }), late({ behind: 0 }), whole)
       const { exit, stdout, stderr } = await store('add', name)
@@ -108,7 +108,7 @@ describe('store add', () => {
     }),
   )
 
-  it('does nothing for a machine that is none', async () => {
+  it('does nothing for an unknown machine', async () => {
     const { exit, stderr } = await store('add', 'nobody')
     expect([exit, stderr]).toEqual([1, expect.stringContaining('Nothing done: there is no machine nobody')])
     expect(changes()).toEqual([])
@@ -142,14 +142,14 @@ describe('store remove', () => {
     })
   })
 
-  it('knows a machine that is gone by what its member is called', async () => {
+  it("finds the member of a lost machine by the member's name", async () => {
     world.cluster.machines.pop()
     world.cluster.store = { mayFail: 0, members: [member(1), member(2), member(3, { name: third, behind: undefined })] }
     expect((await store('remove', third.slice(0, 8))).exit).toBe(0)
     expect(changes()).toEqual(['REMOVE 33'])
   })
 
-  it('says why fleetd refuses, and names who keeps the store', async () => {
+  it("prints fleetd's refusal, and lists the members", async () => {
     world.cluster.failWith = (request) =>
       request.startsWith('REMOVE') ? refusal(409, 'the others would be no majority') : undefined
     const refused = await store('remove', 'm3')

@@ -1,4 +1,4 @@
-import { runYielding } from '@cluster/fleet-ops'
+import { runCooperatively } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
 import { fleetctlIn } from './run-fleetctl.ts'
 import { first, runningWorld, second, service, ssd, third } from './running-world.ts'
@@ -15,7 +15,7 @@ it('what-if and why read a unit as fleetd does', async () => {
   expect((await fleetctlIn(world, ['why', 'n'])).stdout).toContain('it would wait: 0 of 3 machines can run it')
 })
 
-it('metadata that no unit could ask for is no question', async () => {
+it('refuses metadata that no unit could require', async () => {
   const { exit, stderr } = await whatIf('add-machine', '--metadata', 'disk=ssd zone=a')
   expect(exit).not.toBe(0)
   expect(stderr).toContain('put a comma between pairs')
@@ -188,7 +188,7 @@ describe('what-if of files', () => {
     expect((await whatIf('edit', 'a.service')).stdout).toContain('No unit moves.')
   })
 
-  it('passes on what is doubtful in a file', async () => {
+  it('prints the warnings about a file', async () => {
     const world = await runningWorld()
     world.files.set('n.service', service('[X-Fleet]', 'Conflict=a.service'))
     expect((await fleetctlIn(world, ['what-if', 'add', 'n'])).stderr).toContain('Conflict')
@@ -206,13 +206,13 @@ describe('a long what-if', () => {
     expect(stderr).toBe('Interrupted after 1 of 3 sets: this is the worst so far.\n')
   })
 
-  it('shows a person how far it is', async () => {
+  it('shows its progress on a terminal', async () => {
     const argv = ['what-if', 'lose', '--any', '2']
     const { stderr } = await fleetctlIn(await runningWorld(), argv, { isTerminal: true, lookMs: 600 })
     expect(stderr).toContain('1 of 3 sets, so far 1 leaves units without a machine, at worst 1')
   })
 
-  it('gives others their turn after each slice, and heeds the signal', async () => {
+  it('yields to the event loop after each slice, and stops on the signal', async () => {
     const stop = new AbortController()
     let nowMs = 0
     const clock = {
@@ -230,7 +230,7 @@ describe('a long what-if', () => {
     }
     const slices: number[] = []
     const options = { clock, signal: stop.signal, onSlice: (step: number) => slices.push(step) }
-    expect(await runYielding(steps(), options)).toEqual({ last: 19, isComplete: false })
+    expect(await runCooperatively(steps(), options)).toEqual({ last: 19, isComplete: false })
     expect(slices).toEqual([3, 7, 11, 15, 19])
   })
 })

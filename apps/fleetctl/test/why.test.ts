@@ -68,7 +68,7 @@ describe('why of a unit that no machine can run', () => {
 })
 
 describe('why of a unit that is placed', () => {
-  it('tells the line of another unit that keeps it off', async () => {
+  it('cites the conflicting line of another unit', async () => {
     const world = await worldWith(
       { 'a.service': service('[X-Fleet]', 'Conflicts=b*.service'), 'b.service': service() },
       'a.service',
@@ -87,7 +87,7 @@ describe('why of a unit that is placed', () => {
     expect(await fleetctlIn(world, ['why', 'a', '--machine', '2b000000.../10.77.0.12'])).toEqual(byId)
   })
 
-  it('refuses a machine that is none, and names those that are', async () => {
+  it('refuses an unknown machine, and lists the known ones', async () => {
     const world = await worldWith({ 'a.service': service() }, 'a.service')
     const { exit, stderr } = await fleetctlIn(world, ['why', 'a', '--machine', '4d'])
     expect([exit, stderr]).toEqual([
@@ -142,7 +142,7 @@ describe('a thousand machines', () => {
   const render = (all: boolean, text: (index: number) => string) =>
     renderReasons(groupReasons(many(text)), { cell: (id) => id, all })
 
-  it('that say the same are one group, the first ones named', () => {
+  it('with the same verdict are one group, and the first ones are named', () => {
     expect(render(false, () => 'no disk')).toBe(
       '1000 machines: no disk\n  a.service:4: X=y\n  m0, m1, m2 and 997 more (--all names them)\n',
     )

@@ -6,8 +6,8 @@
 import { type CommandDeclaration, type Flags, type FlagValues, renderLines } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import type { Context } from './command.ts'
-import { command } from './define-command.ts'
-import { failed, printPlainFailure, refusalOf } from './failure.ts'
+import { kvctlCommand } from './define-command.ts'
+import { kvctlError, printPlainFailure, refusalOf } from './failure.ts'
 import { totalDeadline, withApi } from './open-api.ts'
 
 /** A client, with the command's context. Each call of `deadline` starts `--total-timeout` anew. */
@@ -30,11 +30,11 @@ export const adminCommand = <F extends Flags = Record<never, never>>(
 ) => ({
   name,
   summary,
-  ...command<F>({
+  ...kvctlCommand<F>({
     ...declaration,
     run: async (context, { args, flags }) => {
       validate?.(flags)
-      if (args.length !== (declaration.usage?.split(' ').length ?? 0)) throw failed(operandsMessage)
+      if (args.length !== (declaration.usage?.split(' ').length ?? 0)) throw kvctlError(operandsMessage)
       return await withPlainFailures(context, (session) => run(session, args, flags))
     },
   }),

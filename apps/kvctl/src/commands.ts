@@ -46,7 +46,7 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   [
     'completion',
     'Print a script that completes commands in your shell',
-    async () => (await import('./commands/completion.ts')).completionOf(kvctl),
+    async () => (await import('./commands/completion.ts')).completionCommand(kvctl),
   ],
   ['dump', 'Print the content of a data directory', async () => (await import('./commands/dump.ts')).dump],
   ['check', 'Look for damage in a data directory', async () => (await import('./commands/check.ts')).check],

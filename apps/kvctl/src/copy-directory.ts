@@ -7,9 +7,9 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
+import { closeLogAfter, createDataDirectory, randomIdentity } from './create-data-directory.ts'
 import { inspectDirectory } from './data-directory.ts'
-import { failed } from './failure.ts'
-import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
+import { kvctlError } from './failure.ts'
 
 type CopyOptions = {
   readonly from: string
@@ -31,11 +31,11 @@ const batchBytes = 1024 * 1024
  * @throws KvctlError if the source is damaged or not a data directory, or if the target cannot be written
  */
 export async function copyDirectory({ from, to, segmentSizeBytes }: CopyOptions): Promise<void> {
-  await makeDirectory(to, async (aside) => {
+  await createDataDirectory(to, async (aside) => {
     for (let attempt = 1; ; attempt++) {
       if (await tryCopy({ from, to: aside, segmentSizeBytes })) return
       if (attempt === attemptsMax)
-        throw failed(`${from} changed during all ${attempt} attempts to copy it`, 'try again')
+        throw kvctlError(`${from} changed during all ${attempt} attempts to copy it`, 'try again')
       await rm(aside, { recursive: true, force: true })
     }
   })
@@ -47,18 +47,18 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
   const damage = inspection.findings.find(({ severity }) => severity === 'error')
   if (damage !== undefined) {
     const hint = 'a copy would be damaged too: restore an older backup'
-    throw failed(`${damage.path} is damaged at byte ${damage.offset}: ${damage.what}`, hint)
+    throw kvctlError(`${damage.path} is damaged at byte ${damage.offset}: ${damage.what}`, hint)
   }
   const snapshot = inspection.snapshots.find(({ isWhole }) => isWhole)
   const { identity } = inspection
-  if (identity === undefined) throw failed(`${from} does not contain a member ID`, `check it: kvctl check ${from}`)
+  if (identity === undefined) throw kvctlError(`${from} does not contain a member ID`, `check it: kvctl check ${from}`)
   await mkdir(to, { mode: 0o700 })
   const { log } = openLog({
     directory: to,
-    identity: { ...identity, ...newIdentity() },
+    identity: { ...identity, ...randomIdentity() },
     segmentSizeBytes,
   })
-  return await withLog(log, async () => {
+  return await closeLogAfter(log, async () => {
     if (snapshot !== undefined) {
       if (!(await copySnapshot(from, to, snapshot))) return false
       log.release(snapshot, snapshot.index)

@@ -13,8 +13,8 @@ import {
   type LogInspection,
   openSnapshots,
 } from '@cluster/wal'
-import { failed } from './failure.ts'
-import { fileFailure } from './file-failure.ts'
+import { kvctlError } from './failure.ts'
+import { describeFileError } from './file-errors.ts'
 
 /** The decoded content of a log entry. */
 export type DecodedEntry =
@@ -31,30 +31,27 @@ export function inspectDirectory(directory: string): LogInspection {
   try {
     return inspectLog(createNodeDisk(), directory)
   } catch (error) {
-    if (isClusterError(error)) throw failed(error.message, error.hint)
-    throw failed(fileFailure('read', directory, error))
+    if (isClusterError(error)) throw kvctlError(error.message, error.hint)
+    throw kvctlError(describeFileError('read', directory, error))
   }
 }
 
 /** Decodes a log entry. */
-export function readEntry(entry: LogEntry): DecodedEntry {
+export function decodeLogEntry(entry: LogEntry): DecodedEntry {
+  const { kind, data } = entry
   try {
-    return meaningOf(entry)
+    if (kind === entryKind.empty && data.length === 0) return { kind: 'empty' }
+    if (kind === entryKind.empty || kind === entryKind.configuration) {
+      return { kind: 'members', change: JSON.parse(new TextDecoder().decode(data)), commands: memberCommandsOf(entry) }
+    }
+    if (kind !== entryKind.command) return { kind: 'unknown', what: `kind ${kind}, which this version does not know` }
+    if (data.length < entryDataHeadBytes)
+      return { kind: 'unknown', what: `${data.length} bytes, too few for a command` }
+    const timeMs = timeOfEntry(new DataView(data.buffer, data.byteOffset), 0)
+    return { kind: 'command', timeMs, command: decodeCommand(data.subarray(entryDataHeadBytes)) }
   } catch (error) {
     return { kind: 'unknown', what: messageOf(error) }
   }
-}
-
-function meaningOf(entry: LogEntry): DecodedEntry {
-  const { kind, data } = entry
-  if (kind === entryKind.empty && data.length === 0) return { kind: 'empty' }
-  if (kind === entryKind.empty || kind === entryKind.configuration) {
-    return { kind: 'members', change: JSON.parse(new TextDecoder().decode(data)), commands: memberCommandsOf(entry) }
-  }
-  if (kind !== entryKind.command) return { kind: 'unknown', what: `kind ${kind}, which this version does not know` }
-  if (data.length < entryDataHeadBytes) return { kind: 'unknown', what: `${data.length} bytes, too few for a command` }
-  const timeMs = timeOfEntry(new DataView(data.buffer, data.byteOffset), 0)
-  return { kind: 'command', timeMs, command: decodeCommand(data.subarray(entryDataHeadBytes)) }
 }
 
 /** Restores the store from a snapshot. @throws ClusterError from the log or the store if the snapshot is damaged */
@@ -92,7 +89,7 @@ export async function checkDirectory(directory: string, inspection: LogInspectio
   for (const entry of inspection.entries) {
     if (entry.index !== expected) found(directory, `found entry ${entry.index} instead of ${expected}`)
     expected = entry.index + 1
-    const meaning = readEntry(entry)
+    const meaning = decodeLogEntry(entry)
     if (meaning.kind === 'unknown') found(directory, `entry ${entry.index} of term ${entry.term}: ${meaning.what}`)
     if (entry.index <= (snapshot?.index ?? 0)) continue
     const { index } = entry

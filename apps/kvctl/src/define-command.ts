@@ -3,7 +3,7 @@ import { type Command, type CommandDeclaration, defineCommand, type Flags } from
 import { type Context, exitCode } from './command.ts'
 
 /** Declares a command whose errors are printed as etcdctl prints them, with its exit codes. */
-export const command = <F extends Flags = Record<never, never>>(
+export const kvctlCommand = <F extends Flags = Record<never, never>>(
   declaration: CommandDeclaration<Context, F>,
 ): Command<Context> =>
   defineCommand<Context, F>({

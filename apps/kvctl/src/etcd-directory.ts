@@ -11,11 +11,11 @@ import { join } from 'node:path'
 import { createStore, createStoreFromNodes, type ImportedNode, type Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { crc32c } from './crc32c.ts'
-import { commandsOf, type EtcdEntry } from './etcd-entry.ts'
+import { type EtcdEntry, toV2Commands } from './etcd-entry.ts'
 import { parseEtcdNode, parseEtcdStore } from './etcd-node.ts'
-import { failed } from './failure.ts'
-import { fileFailure } from './file-failure.ts'
-import { bytesIn, numberIn, readMessage } from './protobuf.ts'
+import { kvctlError } from './failure.ts'
+import { describeFileError } from './file-errors.ts'
+import { bytesField, numberField, readMessage } from './protobuf.ts'
 
 /** The tree, with the index and term of the last applied entry. */
 export type EtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
@@ -27,7 +27,7 @@ export function readEtcdDirectory(directory: string): EtcdStore {
   const { store } = snapshot
   let { index, term } = snapshot
   for (const entry of entries) {
-    const commands = commandsOf(entry)
+    const commands = toV2Commands(entry)
     if (entry.index !== index + 1 || commands === undefined) {
       throw damaged(directory, `entry ${index + 1} is missing or cannot be read`)
     }
@@ -43,7 +43,7 @@ export function readEtcdDirectory(directory: string): EtcdStore {
 }
 
 const damaged = (path: string, what: string) =>
-  failed(`${path} is damaged: ${what}`, 'copy the keys from the running server instead: kvctl import --from URL')
+  kvctlError(`${path} is damaged: ${what}`, 'copy the keys from the running server instead: kvctl import --from URL')
 
 function filesIn(folder: string, ending: string): readonly string[] {
   try {
@@ -53,7 +53,7 @@ function filesIn(folder: string, ending: string): readonly string[] {
       .map((name) => join(folder, name))
   } catch (error) {
     const hint = 'name the data directory of an etcd: the one that contains member/wal'
-    throw failed(fileFailure('open', folder, error), hint)
+    throw kvctlError(describeFileError('open', folder, error), hint)
   }
 }
 
@@ -61,11 +61,11 @@ function filesIn(folder: string, ending: string): readonly string[] {
 function newestSnapshot(folder: string): EtcdStore {
   for (const path of [...filesIn(folder, '.snap')].reverse()) {
     const file = readMessage(readFileSync(path))
-    const content = bytesIn(file, 2)
-    const state = file !== undefined && crc32c(0, content) === numberIn(file, 1) ? readMessage(content) : undefined
-    const at = state && readMessage(bytesIn(state, 2))
+    const content = bytesField(file, 2)
+    const state = file !== undefined && crc32c(0, content) === numberField(file, 1) ? readMessage(content) : undefined
+    const at = state && readMessage(bytesField(state, 2))
     if (at === undefined) continue
-    return { store: treeOf(path, bytesIn(state, 1)), index: numberIn(at, 2), term: numberIn(at, 3) }
+    return { store: treeOf(path, bytesField(state, 1)), index: numberField(at, 2), term: numberField(at, 3) }
   }
   return { store: createStore(), index: 0, term: 0 }
 }
@@ -109,9 +109,9 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       if (length === 0) break
       const end = at + 8 + length
       const record = end > bytes.length ? undefined : readMessage(bytes.subarray(at + 8, end))
-      const [type, data] = [numberIn(record, 1), bytesIn(record, 3)]
+      const [type, data] = [numberField(record, 1), bytesField(record, 3)]
       const expected = type === recordType.checksum ? checksum : crc32c(checksum, data)
-      const found = record === undefined ? -1 : numberIn(record, 2)
+      const found = record === undefined ? -1 : numberField(record, 2)
       // The oldest remaining file continues the checksum of a file that was purged.
       const isFirst = type === recordType.checksum && checksum === 0
       if (found !== expected && !isFirst) {
@@ -131,9 +131,14 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
 
 function put(entries: EtcdEntry[], data: Uint8Array, afterIndex: number): void {
   const message = readMessage(data)
-  const index = numberIn(message, 3)
+  const index = numberField(message, 3)
   if (index <= afterIndex) return
   while ((entries.at(-1)?.index ?? 0) >= index) entries.pop()
   // Copy the bytes, so that the entry does not keep the 64 MB file buffer alive.
-  entries.push({ index, term: numberIn(message, 2), type: numberIn(message, 1), data: bytesIn(message, 4).slice() })
+  entries.push({
+    index,
+    term: numberField(message, 2),
+    type: numberField(message, 1),
+    data: bytesField(message, 4).slice(),
+  })
 }

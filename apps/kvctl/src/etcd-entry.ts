@@ -7,7 +7,7 @@
 import { canonicalKey } from '@cluster/kv-client'
 import type { Command, Compare, DeadlineMs } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import { bigintIn, bytesIn, type Message, numberIn, readMessage } from './protobuf.ts'
+import { bigintField, bytesField, numberField, type ProtoMessage, readMessage } from './protobuf.ts'
 
 export type EtcdEntry = {
   readonly index: number
@@ -18,39 +18,33 @@ export type EtcdEntry = {
 }
 
 /** Returns an entry's commands in order, or `undefined` if its bytes are not an etcd entry. */
-export function commandsOf({ type, data }: EtcdEntry): readonly Command[] | undefined {
+export function toV2Commands({ type, data }: EtcdEntry): readonly Command[] | undefined {
   if (data.length === 0) return []
   const message = readMessage(data)
   if (message === undefined) return undefined
   if (type === 1) return memberChange(message)
   // Since 3.0, a v2 request may be wrapped in the InternalRaftRequest that also carries v3 requests.
-  const method = textOf(bytesIn(message, 2))
+  const method = textOf(bytesField(message, 2))
   if (/^[A-Z]+$/.test(method)) return requestOf(message, method)
-  const inner = message.has(2) ? readMessage(bytesIn(message, 2)) : undefined
-  if (inner !== undefined) return requestOf(inner, textOf(bytesIn(inner, 2)))
+  const inner = message.has(2) ? readMessage(bytesField(message, 2)) : undefined
+  if (inner !== undefined) return requestOf(inner, textOf(bytesField(inner, 2)))
   // etcd 3.5 has its own requests for the cluster version and for a member's attributes.
-  if (message.has(1300)) return [set('/0/version', '')]
-  return message.has(1301) ? [set('/0/members/attributes', '')] : []
+  if (message.has(1300)) return [set('/0/version')]
+  return message.has(1301) ? [set('/0/members/attributes')] : []
 }
 
 const textOf = (bytes: Uint8Array): ByteString =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
-const set = (path: ByteString, value: ByteString): Command => ({
-  kind: 'set',
-  path,
-  value,
-  isDirectory: false,
-  deadlineMs: undefined,
-  isRefresh: false,
-})
+const plainFile = { isDirectory: false, deadlineMs: undefined, isRefresh: false }
+const set = (path: ByteString): Command => ({ kind: 'set', path, value: '', ...plainFile })
 
 /** etcd keeps its members in the v2 tree, so a membership change advances the tree's index. */
-function memberChange(change: Message): readonly Command[] {
-  const path = `/0/members/${bigintIn(change, 3).toString(16)}`
+function memberChange(change: ProtoMessage): readonly Command[] {
+  const path = `/0/members/${bigintField(change, 3).toString(16)}`
   const raftAttributes = { path: `${path}/raftAttributes`, value: '{}', deadlineMs: undefined }
   const create = { kind: 'create', isDirectory: false } as const
-  switch (numberIn(change, 2)) {
+  switch (numberField(change, 2)) {
     case 1:
       return [
         { kind: 'delete', path, isDirectory: true, isRecursive: true },
@@ -63,20 +57,20 @@ function memberChange(change: Message): readonly Command[] {
   }
 }
 
-function requestOf(request: Message, method: string): readonly Command[] {
-  const path = cleaned(textOf(bytesIn(request, 3)))
-  const value = textOf(bytesIn(request, 4))
-  const isDirectory = bigintIn(request, 5) === 1n
+function requestOf(request: ProtoMessage, method: string): readonly Command[] {
+  const path = cleaned(textOf(bytesField(request, 3)))
+  const value = textOf(bytesField(request, 4))
+  const isDirectory = bigintField(request, 5) === 1n
   const compare = compareOf(request)
-  const isRefresh = bigintIn(request, 17) === 1n
-  const expiresNs = BigInt.asIntN(64, bigintIn(request, 9))
+  const isRefresh = bigintField(request, 17) === 1n
+  const expiresNs = BigInt.asIntN(64, bigintField(request, 9))
   const newDeadline = expiresNs < earliestNs ? undefined : msOf(expiresNs)
   const changedDeadline = expiresNs === 0n ? undefined : msOf(expiresNs)
   switch (method) {
     case 'POST':
       return [{ kind: 'create-in-order', path, value, isDirectory, deadlineMs: newDeadline }]
     case 'PUT':
-      if (request.has(8) && bigintIn(request, 8) === 0n) {
+      if (request.has(8) && bigintField(request, 8) === 0n) {
         return [{ kind: 'create', path, value, isDirectory, deadlineMs: newDeadline }]
       }
       if (compare !== undefined) {
@@ -86,9 +80,9 @@ function requestOf(request: Message, method: string): readonly Command[] {
       return [{ kind: 'set', path, value, isDirectory, deadlineMs: newDeadline, isRefresh }]
     case 'DELETE':
       if (compare !== undefined) return [{ kind: 'compare-and-delete', path, compare }]
-      return [{ kind: 'delete', path, isDirectory, isRecursive: bigintIn(request, 12) === 1n }]
+      return [{ kind: 'delete', path, isDirectory, isRecursive: bigintField(request, 12) === 1n }]
     case 'SYNC':
-      return [{ kind: 'sync', timeMs: msOf(BigInt.asIntN(64, bigintIn(request, 15))) }]
+      return [{ kind: 'sync', timeMs: msOf(BigInt.asIntN(64, bigintField(request, 15))) }]
     default:
       // QGET is a quorum read, which changes nothing.
       return []
@@ -101,9 +95,9 @@ function cleaned(path: ByteString): ByteString {
   return key.length > 1 && key.endsWith('/') ? key.slice(0, -1) : key
 }
 
-function compareOf(request: Message): Compare | undefined {
-  const value = textOf(bytesIn(request, 6))
-  const index = bigintIn(request, 7)
+function compareOf(request: ProtoMessage): Compare | undefined {
+  const value = textOf(bytesField(request, 6))
+  const index = bigintField(request, 7)
   if (value === '' && index === 0n) return undefined
   return {
     value: value === '' ? undefined : value,

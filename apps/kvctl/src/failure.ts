@@ -10,7 +10,7 @@ import { isV2ApiError, type V2ApiError, type V2Attempt } from '@cluster/kv-clien
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
 import { match, P } from 'ts-pattern'
 import { exitCode, type Ports } from './command.ts'
-import { errnoTexts } from './file-failure.ts'
+import { errnoTexts } from './file-errors.ts'
 
 type KvctlErrorCode =
   /** A command's arguments are unusable, or it cannot read a file. */
@@ -33,7 +33,8 @@ export class KvctlError extends ClusterError<KvctlErrorCode> {
 export const badArgument = (message: string): KvctlError => new KvctlError('kvctl/bad-argument', message)
 
 /** A failure whose message is printed unchanged, with exit code 1. */
-export const failed = (message: string, hint?: string): KvctlError => new KvctlError('kvctl/failed', message, { hint })
+export const kvctlError = (message: string, hint?: string): KvctlError =>
+  new KvctlError('kvctl/failed', message, { hint })
 
 /** The server's refusal of a request; `undefined` for any other error. */
 export const refusalOf = (error: unknown) =>

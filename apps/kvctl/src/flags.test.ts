@@ -126,7 +126,7 @@ it.each([
   [[], []],
 ])('%j becomes %j', (words, expected) => expect(flagsFirst(words)).toEqual(expected))
 
-it('no words throw', () =>
+it('no argument list makes the parser throw', () =>
   fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.string(), fc.constantFrom('--', '-o', '--ttl=', '--ttl', '-5', '--debug'))),

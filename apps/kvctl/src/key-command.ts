@@ -2,7 +2,7 @@
 import type { CommandDeclaration, Flags, FlagValues } from '@cluster/cli'
 import type { V2Api, V2Event } from '@cluster/kv-client'
 import type { Context } from './command.ts'
-import { command } from './define-command.ts'
+import { kvctlCommand } from './define-command.ts'
 import { badArgument } from './failure.ts'
 import { totalDeadline, withApi } from './open-api.ts'
 import { printEvent } from './print-event.ts'
@@ -32,7 +32,7 @@ export const keyCommand = <F extends Flags = Record<never, never>>({
   argsMax = 1,
   ...declaration
 }: KeyDeclaration<F>) =>
-  command<F>({
+  kvctlCommand<F>({
     usage: 'KEY',
     argsMax,
     ...declaration,

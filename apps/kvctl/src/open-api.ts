@@ -7,8 +7,8 @@ import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
 import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
-import { failed, isConnectionFailure, KvctlError, printFailure } from './failure.ts'
-import { fileFailure } from './file-failure.ts'
+import { isConnectionFailure, KvctlError, kvctlError, printFailure } from './failure.ts'
+import { describeFileError } from './file-errors.ts'
 
 /** A signal that fires after `--total-timeout`, or on an interrupt. */
 export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
@@ -36,8 +36,8 @@ export async function openApi(context: Context): Promise<V2Api> {
   const { globals, random } = context
   return createV2Api({
     endpoints: await endpointsOf(context),
-    tls: await tlsOf(context),
-    ...(await credentialsOf(context)),
+    tls: await readClientTls(context),
+    ...(await readCredentials(context)),
     requestTimeoutMs: requestTimeoutOf(context),
     random,
     // Only with `--debug`, because quoting a value of several megabytes is expensive.
@@ -71,7 +71,7 @@ async function discover({ resolveService }: Context, domain: string): Promise<re
 }
 
 /** Reads the TLS files that the flags or variables name. */
-export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
+export async function readClientTls({ globals, io }: Context): Promise<ClientTls> {
   const caFile = globals.caFile || io.env['ETCDCTL_CA_FILE'] || undefined
   const files = {
     caFile,
@@ -83,11 +83,11 @@ export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
   for (const file of [files.certFile, files.keyFile, files.caFile]) {
     if (file === undefined) continue
     await readFile(file).catch((error: unknown) => {
-      throw failed(fileFailure('open', file, error))
+      throw kvctlError(describeFileError('open', file, error))
     })
   }
   return await readTlsFiles(files).catch((error: unknown) => {
-    if (isClusterError(error)) throw failed(error.message, error.hint)
+    if (isClusterError(error)) throw kvctlError(error.message, error.hint)
     throw error
   })
 }
@@ -95,7 +95,7 @@ export async function tlsOf({ globals, io }: Context): Promise<ClientTls> {
 export type Credentials = { readonly username?: string; readonly password?: string }
 
 /** Returns the credentials, and prompts for the password if only a user name is given. */
-export async function credentialsOf({ globals, io, readPassword }: Context): Promise<Credentials> {
+export async function readCredentials({ globals, io, readPassword }: Context): Promise<Credentials> {
   // The variable exists because every user of the machine can read a command line.
   const word = globals.username || (io.env['ETCDCTL_USERNAME'] ?? '')
   if (word === '') return {}

@@ -5,12 +5,12 @@
 import protobuf from 'protobufjs/minimal.js'
 
 /** The last value of each varint or length-delimited field, by field number. */
-export type Message = ReadonlyMap<number, bigint | Uint8Array>
+export type ProtoMessage = ReadonlyMap<number, bigint | Uint8Array>
 
 const wireType = { varint: 0, lengthDelimited: 2 } as const
 
 /** Undefined if the bytes are not a protobuf message. The accessors below read that as a message without fields. */
-export function readMessage(bytes: Uint8Array): Message | undefined {
+export function readMessage(bytes: Uint8Array): ProtoMessage | undefined {
   const fields = new Map<number, bigint | Uint8Array>()
   const reader = protobuf.Reader.create(bytes)
   try {
@@ -31,16 +31,17 @@ export function readMessage(bytes: Uint8Array): Message | undefined {
 }
 
 /** A whole number; absent is 0. Beyond 2^53 it is not exact. */
-export const numberIn = (message: Message | undefined, field: number): number => Number(bigintIn(message, field))
+export const numberField = (message: ProtoMessage | undefined, field: number): number =>
+  Number(bigintField(message, field))
 
 /** A whole number of up to 64 bits; absent is 0. */
-export function bigintIn(message: Message | undefined, field: number): bigint {
+export function bigintField(message: ProtoMessage | undefined, field: number): bigint {
   const value = message?.get(field)
   return typeof value === 'bigint' ? value : 0n
 }
 
 /** Reads a bytes field; empty if the field is absent. */
-export function bytesIn(message: Message | undefined, field: number): Uint8Array {
+export function bytesField(message: ProtoMessage | undefined, field: number): Uint8Array {
   const value = message?.get(field)
   return value instanceof Uint8Array ? value : new Uint8Array(0)
 }

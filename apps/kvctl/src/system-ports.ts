@@ -7,7 +7,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { SpawnResult } from './command.ts'
-import { errnoText, errnoTexts } from './file-failure.ts'
+import { errnoText, errnoTexts } from './file-errors.ts'
 
 /**
  * Spawns a program with our environment plus `added`. It inherits stdout and stderr and may outlive this process.

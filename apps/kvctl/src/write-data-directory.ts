@@ -4,18 +4,18 @@
  */
 import { encodeSnapshotHead, newLogIncarnation } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
+import { closeLogAfter, createDataDirectory, randomIdentity } from './create-data-directory.ts'
 import type { EtcdStore } from './etcd-directory.ts'
-import { makeDirectory, newIdentity, withLog } from './make-directory.ts'
 
-/** @throws KvctlError as `makeDirectory` */
+/** @throws KvctlError as `createDataDirectory` */
 export async function writeDataDirectory(to: string, { store, index, term }: EtcdStore, nowMs: number): Promise<void> {
   for (const name of store.childrenOf('/0') ?? []) {
     const path = `/0/${name}`
     store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: nowMs })
   }
-  await makeDirectory(to, async (aside) => {
-    const { log } = openLog({ directory: aside, identity: { ...newIdentity(), extra: newLogIncarnation() } })
-    await withLog(log, async () => {
+  await createDataDirectory(to, async (aside) => {
+    const { log } = openLog({ directory: aside, identity: { ...randomIdentity(), extra: newLogIncarnation() } })
+    await closeLogAfter(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)
       await writer.write(encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))

@@ -34,12 +34,12 @@ describe('wrong usage is no success, prints nothing on stdout, and says the near
   })
 })
 
-describe('a store that says no', () => {
+describe('a refusal by the store', () => {
   it.each([
     [102, 'Not a file', 'it is a directory: list it with "kvctl ls", remove it with "kvctl rm --recursive"\n'],
     [108, 'Directory not empty', 'remove it with everything in it: "kvctl rm --recursive"\n'],
     [100, 'Key not found', ''],
-  ])('with %i is told with what to do', async (errorCode, message, remedy) => {
+  ])('with error %i is printed with a remedy', async (errorCode, message, remedy) => {
     await using store = await startFakeStore()
     const answer = JSON.stringify({ errorCode, message, cause: '/a', index: 7 })
     store.answers.set('DELETE /v2/keys/a', [errorCode === 100 ? 404 : 403, answer])
@@ -50,7 +50,7 @@ describe('a store that says no', () => {
     })
   })
 
-  it('or nothing is told with where to look', async () => {
+  it('or no answer at all is printed with a hint at the endpoints', async () => {
     const { exit, stderr } = await kvctl(['get', '/a'], 'http://127.0.0.1:1')
     expect([exit, stderr]).toEqual([
       2,
@@ -59,7 +59,7 @@ describe('a store that says no', () => {
   })
 })
 
-describe('no word is dropped, and none is taken for another', () => {
+describe('no argument is dropped or misread', () => {
   it.each([
     [['set', '/k', '--', '-1'], '-1'],
     [['set', '--', '/k', '-1'], '-1'],

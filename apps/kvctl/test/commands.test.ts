@@ -10,7 +10,7 @@ const folder = mkdtempSync(join(tmpdir(), 'kvctl-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 const closed = 'http://127.0.0.1:9'
 
-describe('words', () => {
+describe('arguments', () => {
   it.each([
     [['get'], 'key required'],
     [['set'], 'key required'],
@@ -21,7 +21,7 @@ describe('words', () => {
     [['watch'], 'key required'],
     [['exec-watch', '/a'], 'key and command to exec required'],
     [['exec-watch', '/a', '--'], 'key and command to exec required'],
-  ])('%j are too few, which is said before anybody is asked', async (words, message) => {
+  ])('%j are too few, which is reported before any request', async (words, message) => {
     expect(await run(words)).toEqual({ exit: 1, stdout: '', stderr: `Error:  ${message}\n` })
   })
 
@@ -125,7 +125,7 @@ describe('a refusal', () => {
   it.each([
     ['<html>', 'client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint.'],
     ['', 'client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint.'],
-  ])('an answer %j is none of a store', async (body, message) => {
+  ])('the response %j is reported as not coming from a store', async (body, message) => {
     await using store = await startFakeStore()
     store.answers.set('GET /v2/keys/a?quorum=false&recursive=false&sorted=false', [200, body])
     const { exit, stderr } = await run(['get', '/a'], { url: store.url })
@@ -142,7 +142,7 @@ describe('endpoints', () => {
     [['--no-sync', 'get', '/a'], 4, ''],
     [['cluster-health'], 4, 'cluster may be unhealthy: failed to list members\n'],
     [['member', 'list'], 2, ''],
-  ])('where nobody listens: %j ends with %i', async (words, exit, stdout) => {
+  ])('that refuse connections: %j exits with %i', async (words, exit, stdout) => {
     expect(await run(words, { url: closed })).toEqual({ exit, stdout, stderr: unavailable })
   })
 
@@ -151,7 +151,7 @@ describe('endpoints', () => {
     expect((await run(['--no-sync', 'set', '/a', '1'], { url: `${closed},${store.url}` })).stdout).toBe('1\n')
   })
 
-  it('may come from the name service', async () => {
+  it('may come from DNS SRV records', async () => {
     await using store = await startFakeStore()
     const { hostname, port } = new URL(store.url)
     const resolveService = async (name: string) =>
@@ -170,7 +170,7 @@ describe('endpoints', () => {
     expect((await run(words)).exit).toBe(1)
   })
 
-  it('that nobody publishes are told with a remedy', async () => {
+  it('that no member publishes are reported with a remedy', async () => {
     await using store = await startFakeStore()
     store.answers.set('GET /v2/members', [200, '{"members":[]}'])
     expect(await run(['get', '/a'], { url: store.url })).toEqual({
@@ -263,7 +263,7 @@ describe('watch', () => {
     expect(store.asked.at(-1)?.target).toContain('waitIndex=5')
   })
 
-  it('that starts programs tells them the change', async () => {
+  it("with exec-watch passes the change in the program's environment", async () => {
     await using store = await startFakeStore()
     const started: unknown[] = []
     const watching = run(['exec-watch', '--after-index', '7', '/a', '--', 'sh', '-c', 'x'], {
@@ -286,7 +286,7 @@ describe('watch', () => {
   })
 })
 
-describe('what the server says of itself', () => {
+describe("the server's own diagnosis", () => {
   const refusal = (cause: string): string =>
     JSON.stringify({ errorCode: 300, message: 'Raft Internal Error', cause, index: 0 })
 
@@ -335,7 +335,7 @@ describe('what the server says of itself', () => {
 
 describe('a deadline', () => {
   it.each([['set', '/a', '1'], ['get', '/a'], ['ls'], ['rm', '/a'], ['import', '--snap', 'FILE'], ['cluster-health']])(
-    'of %s that is over is no interruption',
+    'of %s that has expired is not reported as an interruption',
     async (...words) => {
       const file = join(folder, 'snapshot')
       writeFileSync(file, JSON.stringify({ Root: { Children: { a: { Value: '1' } } } }))

@@ -48,7 +48,7 @@ describe('backup', () => {
     expect((await kvctl('dump', to)).stdout).toContain('set path="/1/last" value="acknowledged"')
   })
 
-  it('writes over nothing', async () => {
+  it('refuses a target that is not empty', async () => {
     const [from, to] = [join(folder, 'a'), join(folder, 'b')]
     await writeFolder(from, { commands: keys(1) })
     mkdirSync(to)

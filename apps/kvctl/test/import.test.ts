@@ -112,7 +112,7 @@ describe('the data directory of a real etcd', () => {
     expect(shownBy(store)).toEqual(expected)
   })
 
-  it('becomes one of ours, with users and roles, that begins a cluster of its own', async () => {
+  it('becomes a kvd data directory with users and roles, which starts a new cluster', async () => {
     const to = join(folder, 'new/data')
     const from = etcdDirectory()
     expect(await run(['import', '--data-dir', from, '--to', to])).toEqual({
@@ -141,7 +141,7 @@ describe('the data directory of a real etcd', () => {
     expect(decodeSnapshotHead(parts[0] ?? new Uint8Array()).incarnation).toBeNull()
   })
 
-  it('is written into a store that runs, but for its users, which is said', async () => {
+  it('is written into a running store, with a warning that its users are not', async () => {
     await using store = await startFakeStore()
     const { exit, stdout, stderr } = await run(['import', '--data-dir', etcdDirectory()], {
       url: store.url,
@@ -154,7 +154,7 @@ describe('the data directory of a real etcd', () => {
     expect(store.asked.map(({ method, target }) => `${method} ${target}`)).toContain('PUT /v2/keys/empty?dir=true')
   })
 
-  it('is taken without what was cut off at its end, and refused when it is damaged before', () => {
+  it('is read without its torn tail, and refused if it is damaged earlier', () => {
     const cut = readEtcdDirectory(etcdDirectory((log) => log.subarray(0, lastRecord(log) + 20)))
     expect(cut.store.valueOf('/1/counter')).toBe('8')
     const damage = (log: Buffer): Buffer => {

@@ -104,7 +104,7 @@ it('a watch ends when its reader has gone, though nothing more is written', asyn
   expect(await ended).toBe(0)
 })
 
-it('does not mind a reader that goes away', () => {
+it('ignores a broken pipe on stdout', () => {
   const script = `"$0" "$1" help | head -1; exit "\${PIPESTATUS[0]}"`
   const command = ['--norc', '-c', script, process.execPath, join(folder, 'kvctl.cjs')]
   expect(execFileSync('bash', command, { encoding: 'utf8' })).toMatch(/^kvctl .*\n$/)

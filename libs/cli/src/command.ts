@@ -137,13 +137,10 @@ export const invocationOf = <F extends Flags>(
 ): Invocation<F> => ({ flags: values, given: mapFlags(flags, (key) => sources[key]?.kind !== 'default'), args })
 
 /** Loads the file of one command. */
-export const loadCommand = async <Context>({
-  load,
-  ...summary
-}: CommandEntry<Context>): Promise<LoadedCommand<Context>> => ({
-  ...summary,
-  ...(await load()),
-})
+export async function loadCommand<Context>(entry: CommandEntry<Context>): Promise<LoadedCommand<Context>> {
+  const { load, ...summary } = entry
+  return { ...summary, ...(await load()) }
+}
 
 /** Loads all visible commands, for completion and manual pages. Each group is followed by its subcommands. */
 export async function loadAllCommands<Context>({

@@ -67,7 +67,7 @@ export function mapFlags<Mapped extends object>(flags: Flags, map: (key: string,
 }
 
 /** The value of a flag after one more occurrence: a repeatable flag appends, any other one overwrites. */
-export const accumulate = ({ repeats }: Flag, previous: unknown, next: unknown): unknown =>
+export const accumulateFlag = ({ repeats }: Flag, previous: unknown, next: unknown): unknown =>
   repeats && Array.isArray(previous) && Array.isArray(next) ? [...previous, ...next] : next
 
 /** Renders a source as `file:line`, `environment NAME`, `flag --name` or `default`. */

@@ -43,7 +43,7 @@ export { builtInFlags, invocationOf, type LoadedCommand, loadAllCommands, loadCo
 export { printError } from './exit.ts'
 export { orExpected } from './flag-types.ts'
 export {
-  accumulate,
+  accumulateFlag,
   describeSource,
   type FlagSetting,
   type FlagSource,

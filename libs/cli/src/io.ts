@@ -6,7 +6,7 @@
 import { sanitizeForTerminal } from './terminal-text.ts'
 import type { ReaderWatch } from './watch-reader.ts'
 
-export type Sink = {
+export type OutputSink = {
   /**
    * Writes text and never throws, even after a broken pipe. On a terminal, control characters other than newlines, tabs
    * and our own colours are escaped. Pipes and files get the text unchanged.
@@ -24,9 +24,9 @@ export type Sink = {
 export type Io = {
   readonly stdin: AsyncIterable<Uint8Array | string>
   /** For the command's result. */
-  readonly stdout: Sink
+  readonly stdout: OutputSink
   /** For progress, warnings and errors. */
-  readonly stderr: Sink
+  readonly stderr: OutputSink
   readonly env: Readonly<Record<string, string | undefined>>
   /** Detects that the reader of stdout has gone, even while nothing is written. See `untilReaderGone`. */
   readonly watchReader: () => Promise<ReaderWatch>
@@ -64,7 +64,7 @@ export function ioOf(process: ProcessLike): Io {
   }
 }
 
-function sinkOf(stream: OutputStream, onReaderGone: () => void): Sink {
+function sinkOf(stream: OutputStream, onReaderGone: () => void): OutputSink {
   const isTerminal = stream.isTTY === true
   let readerIsGone = false
   stream.on('error', (error) => {
@@ -115,7 +115,7 @@ export function memoryIo(
 ): MemoryIo {
   const { stdin = '', env = {}, isTerminal = false, readerGone = new AbortController().signal } = options
   const written = { stdout: '', stderr: '' }
-  const sink = (name: 'stdout' | 'stderr'): Sink => ({
+  const sink = (name: 'stdout' | 'stderr'): OutputSink => ({
     write: (text) => {
       written[name] += text
     },

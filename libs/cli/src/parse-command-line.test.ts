@@ -87,18 +87,18 @@ describe('the command', () => {
     ['sercet', []],
     ['x', []],
     ['delete', ['remove']],
-  ])('%s is none; meant is %j', async (word, meant) => {
+  ])('%s is unknown, and %j is suggested', async (word, meant) => {
     const error = { message: `unknown command "${word}" for "tool"`, suggestions: meant }
     expect(await parseCommandLine(line, [word, 'x'])).toEqual({ kind: 'usage-error', error })
     expect(await parseCommandLine(line, ['help', word])).toEqual({ kind: 'usage-error', error })
   })
 
-  it('takes no more words than it has a use for', async () => {
+  it('refuses more operands than argsMax', async () => {
     const parsed = await parseCommandLine(line, ['list-b', 'x'])
     expect(parsed).toMatchObject({ kind: 'usage-error', error: { message: 'list-b does not take "x"' } })
   })
 
-  it('passes on what is not for it, flags included', async () => {
+  it('passes on the arguments after its own, flags included', async () => {
     expect(await run(['log', '--lines=3', 'web', 'ls', '-l', '--endpoint', '--', '-x'])).toMatchObject({
       args: ['web', 'ls', '-l', '--endpoint', '--', '-x'],
     })

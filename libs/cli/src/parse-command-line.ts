@@ -14,7 +14,7 @@ import {
   visibleCommands,
 } from './command.ts'
 import { type Flags, type ParsedFlags, variableName } from './flags.ts'
-import { collectFlags, convertFlags, describeFlagError, findFlag, type Occurrence } from './parse-flags.ts'
+import { collectFlags, convertFlags, describeFlagError, type FlagOccurrence, findFlag } from './parse-flags.ts'
 import { gnuSyntax, scanArguments } from './scan.ts'
 import type { UsageError } from './usage.ts'
 
@@ -162,11 +162,11 @@ const defaultSubcommandOf = <Context>(group: CommandSummary & CommandGroup<Conte
 /** The variables of the global flags that were not given on the command line. */
 function fromEnvironment(
   { flags, environmentPrefix }: Pick<CommandLine<never>, 'flags' | 'environmentPrefix'>,
-  occurrences: readonly Occurrence[],
+  occurrences: readonly FlagOccurrence[],
   env: Environment,
-): readonly Occurrence[] {
+): readonly FlagOccurrence[] {
   if (environmentPrefix === undefined) return []
-  return Object.keys(flags).flatMap((key): readonly Occurrence[] => {
+  return Object.keys(flags).flatMap((key): readonly FlagOccurrence[] => {
     const variable = variableName(environmentPrefix, key)
     const text = env[variable] ?? ''
     if (text === '' || occurrences.some((given) => given.key === key)) return []

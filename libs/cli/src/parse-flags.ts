@@ -1,7 +1,7 @@
 /** Parses arguments against a set of flags, in two steps: collect the texts, then convert them to typed values. Pure. */
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import {
-  accumulate,
+  accumulateFlag,
   type Flag,
   type FlagSetting,
   type FlagSource,
@@ -34,7 +34,7 @@ export type FlagError =
   | { readonly kind: 'mixed-aliases'; readonly flag: string; readonly other: string }
 
 /** One use of a flag, on the command line or in the environment. */
-export type Occurrence = {
+export type FlagOccurrence = {
   readonly key: string
   readonly spelling: string
   readonly text: string
@@ -74,8 +74,8 @@ export function collectFlags(
   argv: readonly string[],
   syntax: FlagSyntax,
   { ownArgsMax = () => Number.POSITIVE_INFINITY, keepsTerminator = false }: PassThrough = {},
-): Result<{ readonly occurrences: readonly Occurrence[]; readonly args: readonly string[] }, FlagError> {
-  const occurrences: Occurrence[] = []
+): Result<{ readonly occurrences: readonly FlagOccurrence[]; readonly args: readonly string[] }, FlagError> {
+  const occurrences: FlagOccurrence[] = []
   const args: string[] = []
   const isGiven = (flag: string): boolean => occurrences.some(({ key }) => key === flag)
   const endAt = (index: number) => ok({ occurrences, args: [...args, ...argv.slice(index)] })
@@ -98,7 +98,7 @@ export function collectFlags(
 /** Converts the occurrences of `flags` to typed values. Occurrences of other flags are skipped. */
 export function convertFlags<F extends Flags>(
   flags: F,
-  occurrences: readonly Occurrence[],
+  occurrences: readonly FlagOccurrence[],
   { rejectsMixedAliases = false }: FlagDialect,
 ): Result<ParsedFlags<F>, FlagError> {
   const settings = new Map<string, FlagSetting & { readonly spelling: string }>()
@@ -115,7 +115,7 @@ export function convertFlags<F extends Flags>(
       const suggestions = nearestWords(text, flag.choices ?? [])
       return err({ kind: 'bad-value', place, text, reason: value.error, suggestions })
     }
-    settings.set(key, { value: accumulate(flag, previous?.value, value.value), source, spelling })
+    settings.set(key, { value: accumulateFlag(flag, previous?.value, value.value), source, spelling })
   }
   return ok(withDefaults(flags, settings))
 }

@@ -1,5 +1,5 @@
 /** Reads a password without echo, so that it appears neither on the screen nor in a command line. */
-import type { Io, Sink } from './io.ts'
+import type { Io, OutputSink } from './io.ts'
 
 /** The part of a TTY stream that reading a password needs. */
 type PasswordTerminal = {
@@ -16,7 +16,11 @@ type PasswordTerminal = {
  * @param to receives the prompt; use stderr if stdout carries the command's result
  * @param from a terminal, or another stream whose first line is the password
  */
-export async function readPassword(prompt: string, to: Sink, from: PasswordTerminal | Io['stdin']): Promise<string> {
+export async function readPassword(
+  prompt: string,
+  to: OutputSink,
+  from: PasswordTerminal | Io['stdin'],
+): Promise<string> {
   to.write(prompt)
   const password = 'setRawMode' in from ? await typedLine(from) : await firstLine(from)
   to.write('\n')

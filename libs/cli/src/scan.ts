@@ -18,7 +18,7 @@ export const goSyntax: FlagSyntax = { interspersed: false, bundling: false, nega
 export const gnuSyntax: FlagSyntax = { interspersed: true, bundling: true, negativeOperands: false }
 
 /** One step of a scan. `name` is a flag as it was spelled, without dashes; `typed` includes the dashes. */
-export type Token =
+export type ArgumentToken =
   /** A switch without a value has the text `true`. */
   | { readonly kind: 'flag'; readonly name: string; readonly text: string }
   | { readonly kind: 'unknown' | 'no-value'; readonly name: string; readonly typed: string }
@@ -33,7 +33,11 @@ export type Token =
 export type FlagLookup = (name: string) => Pick<Flag, 'isSwitch'> | undefined
 
 /** Yields the tokens lazily, so that a caller can stop at the first error or at `--help`, as Go does. */
-export function* scanArguments(argv: readonly string[], lookup: FlagLookup, syntax: FlagSyntax): Generator<Token> {
+export function* scanArguments(
+  argv: readonly string[],
+  lookup: FlagLookup,
+  syntax: FlagSyntax,
+): Generator<ArgumentToken> {
   let hasFlagsEnded = false
   for (let index = 0; index < argv.length; index += 1) {
     const argument = argv[index] ?? ''
@@ -55,19 +59,19 @@ function scanFlag(
   takeNext: () => string | undefined,
   lookup: FlagLookup,
   { bundling }: FlagSyntax,
-): readonly Token[] {
+): readonly ArgumentToken[] {
   const [, dashes, name, attached] = /^(--?)([^-=][^=]*)(?:=(.*))?$/s.exec(argument) ?? []
   if (name === undefined) return [{ kind: 'malformed', typed: argument }]
   const typed = `${dashes}${name}`
-  const withValue = (flag: string, value: string | undefined): Token => {
+  const withValue = (flag: string, value: string | undefined): ArgumentToken => {
     const text = value ?? takeNext()
     return text === undefined ? { kind: 'no-value', name: flag, typed } : { kind: 'flag', name: flag, text }
   }
   const flag = lookup(name)
   if (flag !== undefined) return [withValue(name, attached ?? (flag.isSwitch ? 'true' : undefined))]
-  const unknown: readonly Token[] = [{ kind: 'unknown', name, typed }]
+  const unknown: readonly ArgumentToken[] = [{ kind: 'unknown', name, typed }]
   if (!bundling || dashes === '--') return unknown
-  const bundle: Token[] = []
+  const bundle: ArgumentToken[] = []
   for (let at = 1; at < argument.length; at += 1) {
     const letter = argument.charAt(at)
     const short = lookup(letter)

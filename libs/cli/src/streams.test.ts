@@ -33,7 +33,7 @@ describe('the streams of a process', () => {
     expect(stdout.text).toBe('one')
   })
 
-  it('a terminal gets our colours and nothing else that steers it, a pipe gets everything', () => {
+  it('a terminal gets our colours and no other escape sequences; a pipe gets everything', () => {
     const [terminal, pipe] = [new Stream(), Object.assign(new Stream(), { isTTY: false })]
     const value = '\u001b[8mhidden\u001b[0m \u001b[2J\u001b]0;title\u0007\r\tend\n'
     const { stdout } = ioOf(processWith(terminal))
@@ -51,14 +51,14 @@ describe('the streams of a process', () => {
   })
 })
 
-describe('what has no end of its own', () => {
+describe('an endless command', () => {
   const waiting = (signal: AbortSignal): Promise<number> =>
     new Promise((_, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason))
       if (signal.aborted) reject(signal.reason)
     })
 
-  it('ends well when its reader has gone', async () => {
+  it('exits with 0 when its reader has gone', async () => {
     const reader = new AbortController()
     const ended = untilReaderGone(memoryIo({ readerGone: reader.signal }), new AbortController().signal, waiting)
     reader.abort()
@@ -128,7 +128,7 @@ describe('an error', () => {
   ])('%s is an interruption: %s', (error, expected) => expect(isInterruption(error)).toBe(expected))
 })
 
-it('colour appears on a terminal only, and never against the will of the person', () => {
+it('colour appears only on a terminal, and never with NO_COLOR or --no-color', () => {
   const { stdout } = memoryIo({ isTerminal: true })
   expect(paintFor(stdout, {}).good('x')).not.toBe('x')
   expect(paintFor(stdout, { NO_COLOR: '1' }).good('x')).toBe('x')
@@ -153,7 +153,7 @@ describe('progress', () => {
     expect(io.written.stderr).toBe('\r\u001b[Kwaiting (2 s)\r\u001b[K')
   })
 
-  it('is silent where nobody looks', () => {
+  it('is silent without a terminal', () => {
     const io = memoryIo()
     const progress = startProgress(io, clockAt([0, 5000]))
     progress.show('waiting')

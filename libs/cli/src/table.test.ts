@@ -42,10 +42,10 @@ describe('a table', () => {
     ).toBe('äöüäöü\tx\nabcdefg\tx\n')
   })
 
-  it('a cell makes neither a row nor a column, and steers no terminal', () => {
+  it('control characters in a cell are escaped, so it cannot add a row or a column', () => {
     const cell = '10.0.0.1\n18d5...\t\u001b[2J\u001b]0;x\u0007'
     expect(renderTable([[cell, 'x']])).toBe('10.0.0.1<U+000A>18d5... <U+001B>[2J<U+001B>]0;x<U+0007>\tx\n')
   })
 
-  it('of nothing is nothing', () => expect(renderTable([])).toBe(''))
+  it('without rows is empty', () => expect(renderTable([])).toBe(''))
 })

@@ -1,6 +1,6 @@
 /** Coloured output, on terminals only. */
 import picocolors from 'picocolors'
-import type { Sink } from './io.ts'
+import type { OutputSink } from './io.ts'
 
 export type Paint = {
   readonly good: (text: string) => string
@@ -14,7 +14,7 @@ export type Paint = {
  * `noColor` or `TERM=dumb`.
  */
 export function paintFor(
-  sink: Sink,
+  sink: OutputSink,
   env: Readonly<Record<string, string | undefined>>,
   { noColor = false }: { readonly noColor?: boolean } = {},
 ): Paint {

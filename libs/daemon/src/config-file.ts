@@ -3,7 +3,7 @@
  * `[section]` count; `#` and `;` start a comment line; a trailing `\` joins the next line.
  */
 
-export type FileEntry = {
+export type ConfigEntry = {
   /** Lower case. */
   readonly key: string
   /** Without its quotes; undefined for a bare `key`. */
@@ -12,20 +12,20 @@ export type FileEntry = {
   readonly line: number
 }
 
-export type FileProblem = { readonly line: number; readonly message: string }
+export type ConfigProblem = { readonly line: number; readonly message: string }
 
 export type ConfigFile = {
-  readonly entries: readonly FileEntry[]
+  readonly entries: readonly ConfigEntry[]
   /** Syntax errors, which should keep the daemon from starting. */
-  readonly problems: readonly FileProblem[]
+  readonly problems: readonly ConfigProblem[]
   /** Lines that are valid but probably not intended. */
-  readonly warnings: readonly FileProblem[]
+  readonly warnings: readonly ConfigProblem[]
 }
 
 export function parseConfigFile(text: string): ConfigFile {
-  const entries: FileEntry[] = []
-  const problems: FileProblem[] = []
-  const warnings: FileProblem[] = []
+  const entries: ConfigEntry[] = []
+  const problems: ConfigProblem[] = []
+  const warnings: ConfigProblem[] = []
   for (const { line, text: joined } of logicalLines(text)) {
     if (joined.startsWith('[')) {
       warnings.push({

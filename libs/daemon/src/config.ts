@@ -16,8 +16,8 @@ import {
   withDefaults,
 } from '@cluster/cli'
 import { nearestWord } from '@cluster/prelude'
-import { type ConfigDeclaration, type ConfigInput, flagOf, snakeCase } from './config-declaration.ts'
-import { type FileProblem, parseConfigFile } from './config-file.ts'
+import { type ConfigDeclaration, type ConfigInput, keyToFlag, snakeCase } from './config-declaration.ts'
+import { type ConfigProblem, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'
 import { DaemonError } from './errors.ts'
 
@@ -52,7 +52,7 @@ export async function readConfig<Options extends Flags>(
   const path = flags.file ?? defaultFile
   const text = await readConfigText(path, flags.file === undefined)
   const file = parseConfigFile(text ?? '')
-  const located = ({ line, message }: FileProblem): string => `${path}:${line}: ${message}`
+  const located = ({ line, message }: ConfigProblem): string => `${path}:${line}: ${message}`
   const [problems, warnings] = [file.problems.map(located), file.warnings.map(located)]
   const entries = new Map(file.entries.map((entry) => [entry.key, entry]))
 
@@ -60,7 +60,7 @@ export async function readConfig<Options extends Flags>(
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
   /** Finds the layer with the highest precedence that sets an option. `text` is absent for a bare key in the file. */
   const choose = (key: string): { readonly source: FlagSource; readonly text: string | undefined } | undefined => {
-    if (flags.values.has(key)) return { source: { kind: 'flag', flag: flagOf(key) }, text: flags.values.get(key) }
+    if (flags.values.has(key)) return { source: { kind: 'flag', flag: keyToFlag(key) }, text: flags.values.get(key) }
     const variable = environmentPrefix + key.toUpperCase()
     // As in fleet, an empty variable counts as set.
     if (environment[variable] !== undefined)
@@ -135,7 +135,7 @@ function readArguments({ name, options, argumentHint }: ConfigDeclaration, argv:
     if (word.kind === 'unknown') {
       const near = nearestWord(key, [...byKey.keys(), 'config', 'help', 'version'])
       throw new DaemonError('daemon/usage', `unknown flag ${word.typed}`, {
-        hint: near === undefined ? hint : `did you mean ${flagOf(near)}? ${hint}`,
+        hint: near === undefined ? hint : `did you mean ${keyToFlag(near)}? ${hint}`,
       })
     }
     if (word.kind !== 'flag') throw new DaemonError('daemon/usage', `flag ${word.typed} needs a value`, { hint })

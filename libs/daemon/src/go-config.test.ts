@@ -45,7 +45,7 @@ it.each([
   [['--debug', 'serve'], { kind: 'operand', text: 'serve', followsTerminator: false }],
   [['--debug', '-h', '--nope'], { kind: 'help' }],
   [['--version=false', '--version'], { kind: 'version' }],
-])('the first thing that is wrong or asked for ends the reading: %j', (argv, expected) =>
+])('the first error, --help or --version ends the parsing: %j', (argv, expected) =>
   expect(read(argv)).toMatchObject(expected),
 )
 

@@ -5,7 +5,7 @@
  */
 
 import {
-  accumulate,
+  accumulateFlag,
   type Flag,
   type FlagSetting,
   type FlagSource,
@@ -114,9 +114,10 @@ export function readGoConfig<Options extends Flags>(
     const source = { kind: 'flag', flag: `--${flag}` } as const
     if (!value.ok) return { kind: 'bad-value', source, flag, text, isSwitch: option.isSwitch, reason: value.error }
     if (found === undefined) remarks.push({ kind: 'ignored-flag', flag })
-    else given.set(found.name, { value: accumulate(option, given.get(found.name)?.value, value.value), source })
+    else given.set(found.name, { value: accumulateFlag(option, given.get(found.name)?.value, value.value), source })
   }
 
+  const ignoredVariables = new Set([...ignored.keys()].map((flag) => variableName(environmentPrefix, flag)))
   for (const [variable, text] of Object.entries(environment).sort(([one], [other]) => (one < other ? -1 : 1))) {
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
@@ -128,7 +129,7 @@ export function readGoConfig<Options extends Flags>(
       void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
-      else if (ignored.has(flag)) remark('ignored-variable')
+      else if (ignoredVariables.has(variableName(environmentPrefix, flag))) remark('ignored-variable')
       else {
         const suggestion = nearestWord(flag, known.keys())
         remark('unknown-variable', suggestion && variableName(environmentPrefix, suggestion))

@@ -1,6 +1,6 @@
 /** Building blocks shared by all text log formats: a one-line message, and fields as `key=value`. */
 import { type LogFields, visibleControls } from '@cluster/prelude'
-import { readableNumber } from './printable.ts'
+import { roundForLog } from './printable.ts'
 
 /**
  * Renders each field as ` key=value`. Simple words stay bare and other values become JSON, so that the line can be
@@ -15,7 +15,7 @@ export const renderLogFields = (fields: LogFields): string =>
 function renderValue(value: unknown): string {
   if (typeof value === 'string' && /^[^\s"=\\\p{Cc}\p{Bidi_Control}]+$/u.test(value)) return value
   // JSON leaves some control characters as they are
-  return visibleControls(JSON.stringify(typeof value === 'number' ? readableNumber(value) : value) ?? String(value))
+  return visibleControls(JSON.stringify(typeof value === 'number' ? roundForLog(value) : value) ?? String(value))
 }
 
 /** Replaces newlines and other control characters with a space, so that a message cannot forge a second log line. */

@@ -10,7 +10,7 @@ async function logged(format: LogFormat, level: 'debug' | 'info' = 'info') {
 }
 
 describe('createLogger', () => {
-  it('writes lines for a person', async () => {
+  it('writes text lines', async () => {
     const { log, lines } = await logged('text')
     log.info('unit placed', { unit: 'a.service', reason: 'least loaded machine', absent: undefined })
     expect(lines).toEqual(['INFO  unit placed unit=a.service reason="least loaded machine"\n'])
@@ -19,7 +19,7 @@ describe('createLogger', () => {
   it.each([
     ['text', 'outageMs=30438 seconds=0.0123 share=-1.5 units=1234567 since=1734543068000'],
     ['json', '"outageMs":30438,"seconds":0.0123,"share":-1.5,"units":1234567,"since":1734543068000'],
-  ] as const)('writes numbers as a person says them, as %s', async (format, expected) => {
+  ] as const)('rounds measurements, as %s', async (format, expected) => {
     const { log, lines } = await logged(format)
     const measured = { outageMs: 30437.659287999995, seconds: 0.012345678 }
     log.info('measured', { ...measured, share: -1.5, units: 1_234_567, since: 1_734_543_068_000 })

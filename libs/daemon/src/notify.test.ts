@@ -20,7 +20,7 @@ function notifier(environment: Readonly<Record<string, string>>, fails = false) 
   return { notify, sent, warnings, clock }
 }
 
-it('says nothing when nobody listens', async () => {
+it('sends nothing without NOTIFY_SOCKET', async () => {
   const { notify, sent } = notifier({})
   await notify.ready('up')
   await notify.keepAlive(new AbortController().signal)
@@ -35,7 +35,7 @@ it('says ready, status and stopping, one line each', async () => {
   expect(sent).toEqual([['READY=1', 'STATUS=3 units READY=0'], ['STATUS=4 units'], ['STOPPING=1']])
 })
 
-it('is alive at half of the watchdog time, until told to stop', async () => {
+it('pings the watchdog at half its interval, until the signal fires', async () => {
   const { notify, sent, clock } = notifier({ NOTIFY_SOCKET: '@abstract', WATCHDOG_USEC: '4000000', WATCHDOG_PID: '42' })
   const stop = new AbortController()
   const alive = notify.keepAlive(stop.signal)

@@ -20,7 +20,7 @@ function printable(value: unknown, depth: number, above: ReadonlySet<object>): u
     case 'string':
       return printableText(value)
     case 'number':
-      return readableNumber(value)
+      return roundForLog(value)
     case 'bigint':
       return value.toString()
     case 'symbol':
@@ -34,7 +34,7 @@ function printable(value: unknown, depth: number, above: ReadonlySet<object>): u
 }
 
 /** Rounds a measurement for a log: 30437.659287999995 → 30438, 0.12345 → 0.123. Integers are unchanged. */
-export function readableNumber(value: number): number {
+export function roundForLog(value: number): number {
   if (Number.isInteger(value) || !Number.isFinite(value)) return value
   return Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(3))
 }
@@ -57,11 +57,9 @@ function printableObject(value: object, depth: number, above: ReadonlySet<object
   return printableRecord(Object.entries(value), depth, inside)
 }
 
-function printableRecord(
-  entries: readonly (readonly [unknown, unknown])[],
-  depth: number,
-  above: ReadonlySet<object>,
-): Readonly<Record<string, unknown>> {
+type Entries = readonly (readonly [unknown, unknown])[]
+
+function printableRecord(entries: Entries, depth: number, above: ReadonlySet<object>): LogFields {
   const shown = entries.slice(0, itemsMax).map(([key, value]): [string, unknown] => {
     const isHidden = sensitiveName.test(String(key)) && value !== undefined && typeof value !== 'number'
     return [String(key), isHidden ? hidden : printable(value, depth + 1, above)]
@@ -72,14 +70,13 @@ function printableRecord(
 
 function printableError(error: Error, depth: number, above: ReadonlySet<object>): Readonly<Record<string, unknown>> {
   const code = 'code' in error && typeof error.code === 'string' ? error.code : undefined
+  // Errors with a code explain themselves; for all others, log the stack.
+  const stack = code === undefined ? error.stack : undefined
   return {
     message: printableText(error.message),
     ...(code !== undefined && { code }),
     ...(isClusterError(error) && error.hint !== undefined && { hint: printableText(error.hint) }),
-    // Errors with a code explain themselves; for all others, log the stack.
-    ...(!isClusterError(error) &&
-      code === undefined &&
-      error.stack !== undefined && { stack: printableText(error.stack) }),
+    ...(stack !== undefined && { stack: printableText(stack) }),
     ...(error.cause !== undefined && { cause: printable(error.cause, depth + 1, above) }),
   }
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { hangupMeaning } from './process-host.ts'
+import { interpretSighup } from './process-host.ts'
 
 const statOf = (terminal: number): string => `77 (a (strange) name) S 70 77 70 ${terminal} 77 4194304`
 const ignoring = (signals: string): string => `Name:\tbash\nSigBlk:\t0000000000000001\nSigIgn:\t${signals}\n`
@@ -17,7 +17,7 @@ it.each<readonly [string, Start, string]>([
     ['self/stat', statOf(terminal)],
     ['70/status', ignoring(signals)],
   ])
-  expect(hangupMeaning(environment, (name) => files.get(name) ?? '')).toBe(meaning)
+  expect(interpretSighup(environment, (name) => files.get(name) ?? '')).toBe(meaning)
 })
 
-it('where there is no /proc everything is a service', () => expect(hangupMeaning({}, () => '')).toBe('reload'))
+it('where there is no /proc everything is a service', () => expect(interpretSighup({}, () => '')).toBe('reload'))

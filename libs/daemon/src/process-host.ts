@@ -28,7 +28,7 @@ export const nodeHost: ProcessHost = {
     setMaxListeners(1000)
     process.on('SIGTERM', terminate)
     process.on('SIGINT', terminate)
-    const meaning = hangupMeaning(process.env, readProcFile)
+    const meaning = interpretSighup(process.env, readProcFile)
     process.on('SIGHUP', (name) => {
       if (meaning !== 'terminal-closed' && reload()) return
       if (meaning !== 'nothing') terminate(name)
@@ -53,7 +53,7 @@ export const nodeHost: ProcessHost = {
  * started with SIGHUP ignored (`nohup`). Node resets signal dispositions at start-up, so the last case is inferred from
  * `$_` and from the parent's ignored signals.
  */
-export function hangupMeaning(
+export function interpretSighup(
   environment: Readonly<Record<string, string | undefined>>,
   readProc: (name: string) => string,
 ): 'terminal-closed' | 'reload' | 'nothing' {

@@ -7,7 +7,7 @@ import { errorBody } from './schema.ts'
 import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
 import { decode, encode, type Schema, type ValueOf } from './wire.ts'
 
-export type Call = {
+export type RouteArguments = {
   /** Fills `{name}` in the path. */
   readonly name?: string | undefined
   /** The query or the body, before it is encoded. */
@@ -18,15 +18,15 @@ export type Call = {
 }
 
 /** A reply with a success status, or with one of the route's `outcomes`. */
-export type Reply = FleetAnswer & {
+export type RouteReply = FleetAnswer & {
   /** Parses JSON of this reply; throws `fleet-api/invalid-answer` if it does not match. */
   readonly decode: <Of extends Schema>(schema: Of, json: string) => ValueOf<Of>
 }
 
 export type RouteCaller = {
-  readonly send: (route: Route, call: Call) => Promise<Reply>
+  readonly send: (route: Route, call: RouteArguments) => Promise<RouteReply>
   /** The decoded reply; all items of a paged route; `done` if the route has no reply; or one of its `outcomes`. */
-  readonly call: (route: Route, call: Call) => Promise<unknown>
+  readonly call: (route: Route, call: RouteArguments) => Promise<unknown>
 }
 
 /** A page token cannot count higher. The limit stops a server that sends the same page for ever. */
@@ -55,13 +55,13 @@ export function createRouteCaller(
     return { ...answer, decode: (schema, json) => decodeJson(schema, json, place, endpoint) }
   }
 
-  const readPages = async (route: Route, schema: Schema, call: Call): Promise<readonly unknown[]> => {
+  const readPages = async (route: Route, schema: Schema, call: RouteArguments): Promise<readonly unknown[]> => {
     const items: unknown[] = []
     let pageToken: string | undefined
     for (let count = 0; count < pagesMax; count++) {
       const reply = await send(route, { ...call, pageToken })
       for (const text of count === 0 ? reply.warnings : []) onWarning?.(text)
-      // The reply of a paged route is made by `page()`.
+      // The reply of a paged route is made by `listPage()`.
       const page = reply.decode(schema, reply.body) as { items: readonly unknown[]; nextPageToken?: string }
       items.push(...page.items)
       pageToken = page.nextPageToken
@@ -85,7 +85,7 @@ export function createRouteCaller(
   }
 }
 
-function requestOf(route: Route, { name = '', input, headers, pageToken, signal }: Call): FleetRequest {
+function requestOf(route: Route, { name = '', input, headers, pageToken, signal }: RouteArguments): FleetRequest {
   const query = new URLSearchParams()
   const parameters = route.query === undefined ? {} : encode(route.query, input ?? {})
   for (const [key, value] of Object.entries({ ...Object(parameters), nextPageToken: pageToken })) {

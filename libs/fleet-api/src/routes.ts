@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
-import { converted, described, named, object, single } from './wire.ts'
+import { converted, described, object, singleField, wireField } from './wire.ts'
 
 /** JSON may spell each byte of a unit as a six-byte escape. */
 const unitBodyBytesMax = 8 * 1024 * 1024
@@ -21,7 +21,7 @@ const originalRoutes = {
   /** The machines that are up, by ID. */
   listMachines: route('GET', '/fleet/v1/machines', 'read', {
     summary: 'List the machines that are up',
-    reply: schema.page('machines', schema.machine),
+    reply: schema.listPage('machines', schema.machine),
     isPaged: true,
     isOriginal: true,
   }),
@@ -35,10 +35,10 @@ const originalRoutes = {
   listStates: route('GET', '/fleet/v1/state', 'read', {
     summary: 'List the systemd states of units, by unit and machine',
     query: object({
-      unit: named('unitName', described('Only of this unit', schema.optionalString)),
-      machineId: named('machineID', described('Only on this machine', schema.optionalString)),
+      unit: wireField('unitName', described('Only of this unit', schema.optionalString)),
+      machineId: wireField('machineID', described('Only on this machine', schema.optionalString)),
     }),
-    reply: schema.page('states', schema.unitState),
+    reply: schema.listPage('states', schema.unitState),
     isPaged: true,
     isOriginal: true,
   }),
@@ -50,7 +50,7 @@ const originalRoutes = {
   /** All units, by name. */
   listUnits: route('GET', '/fleet/v1/units', 'read', {
     summary: 'List all units',
-    reply: schema.page('units', schema.unit),
+    reply: schema.listPage('units', schema.unit),
     isPaged: true,
     isOriginal: true,
   }),
@@ -64,7 +64,7 @@ const originalRoutes = {
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
     body: object({
-      targetState: named('desiredState', v.optional(schema.targetState)),
+      targetState: wireField('desiredState', v.optional(schema.targetState)),
       name: v.optional(v.string()),
       options: described('The whole content; absent: it stays as it is', v.optional(v.array(schema.unitOption))),
     }),
@@ -110,37 +110,37 @@ export const routes = {
   /** `putUnit` with the text of a unit file, which the daemon parses. */
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file',
-    body: object({ targetState: named('desiredState', v.optional(schema.targetState)), text: v.string() }),
+    body: object({ targetState: wireField('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,
     reply: schema.putOutcome,
   }),
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',
-    reply: schema.explanation,
+    reply: schema.unitExplanation,
     outcomes: { 404: 'no-such-unit' },
   }),
   /** Starts, stops or restarts a unit once. Returns the order's ID, which agents report after they have taken it. */
   order: route('PUT', '/fleet/v1/units/{name}/order', 'run', {
     summary: 'Start, stop or restart a unit once',
     body: schema.unitOrder,
-    reply: single('id', described('Agents report this ID after they have taken the order', v.string())),
+    reply: singleField('id', described('Agents report this ID after they have taken the order', v.string())),
   }),
   /** The unit's log, from the machine that has the unit or from `machineId`. */
   readLog: route('GET', '/fleet/v1/units/{name}/log', 'read', {
     summary: 'The log of a unit, from the machine that runs it',
     query: object({
       lines: described('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
-      afterMs: named(
+      afterMs: wireField(
         'after',
         described('Only later lines, in milliseconds since 1970', v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/))),
       ),
-      machineId: named(
+      machineId: wireField(
         'machineID',
         described('From this machine, also when the unit has left it', v.optional(schema.machineId())),
       ),
     }),
-    reply: schema.log,
+    reply: schema.unitLog,
   }),
   watch: route('GET', '/fleet/v1/watch', 'read', {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
@@ -155,7 +155,7 @@ export const routes = {
   /** The cordoned machines by ID, also those that are down. */
   listCordons: route('GET', '/fleet/v1/cordons', 'read', {
     summary: 'List the cordoned machines',
-    reply: single('cordons', v.array(schema.cordon)),
+    reply: singleField('cordons', v.array(schema.machineCordon)),
   }),
   cordon: route('PUT', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place no new units on a machine; with drain, move its units away',
@@ -170,7 +170,7 @@ export const routes = {
   /** Whether the engine holds back the units of lost machines. */
   brake: route('GET', '/fleet/v1/brake', 'read', {
     summary: 'Whether the units of lost machines are held back',
-    reply: schema.brake,
+    reply: schema.brakeStatus,
   }),
   /** Lets the units of the machines that are lost now move. The release lasts at most 10 minutes. */
   releaseBrake: route('DELETE', '/fleet/v1/brake', 'manage', {
@@ -180,22 +180,22 @@ export const routes = {
   /** Which machine places units. */
   engine: route('GET', '/fleet/v1/engine', 'read', {
     summary: 'Which machine places units',
-    reply: schema.engine,
+    reply: schema.engineLeader,
   }),
   /** The certificates of machines that joined with a token, also of those that are down. */
   certificates: route('GET', '/fleet/v1/certificates', 'read', {
     summary: 'When the certificates of machines expire',
-    reply: single('certificates', v.array(schema.certificate)),
+    reply: singleField('certificates', v.array(schema.machineCertificate)),
   }),
   /** The members of the store. Refused if the store is not embedded in fleetd. */
   store: route('GET', '/fleet/v1/store', 'read', {
     summary: 'The members of the store, and their health',
-    reply: schema.store,
+    reply: schema.storeMembership,
   }),
   /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
   addStoreMember: route('POST', '/fleet/v1/store', 'manage', {
     summary: 'Add a machine to the members of the store',
-    body: single(
+    body: singleField(
       'peerURL',
       v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
       invalidPeerUrl,
@@ -213,7 +213,7 @@ export const routes = {
   /** Turns access control on or off. */
   switchAccess: route('PUT', '/fleet/v1/access', 'manage', {
     summary: 'Turn access control on or off',
-    body: single('on', v.boolean(invalidSwitch), invalidSwitch),
+    body: singleField('on', v.boolean(invalidSwitch), invalidSwitch),
   }),
   /** Creates or changes a user. Returns the token if `token` asks for a new one. */
   putUser: route('PUT', '/fleet/v1/access/{name}', 'manage', {

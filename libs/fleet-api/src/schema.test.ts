@@ -54,7 +54,7 @@ describe('decoding reverses encoding', () => {
         { machineId: 'n', fits: false, rule: 'of a later daemon', text: 'no' },
       ],
     } as const
-    expect(decode(schema.explanation, encode(schema.explanation, explanation))).toEqual({
+    expect(decode(schema.unitExplanation, encode(schema.unitExplanation, explanation))).toEqual({
       ok: true,
       value: explanation,
     })
@@ -68,7 +68,7 @@ describe('decoding reverses encoding', () => {
       text: 'it has no room',
       verdict: { kind: 'quota', of: 'memory' },
     }
-    const decoded = decode(schema.explanation, {
+    const decoded = decode(schema.unitExplanation, {
       unit: 'a.service',
       situation: 'waiting',
       summary: ['a'],

@@ -5,7 +5,7 @@
  */
 import { type Explanation, type Verdict, verdictText } from '@cluster/scheduler'
 import * as v from 'valibot'
-import { converted, described, named, object, type Schema, type ValueOf } from './wire.ts'
+import { converted, described, wireField, object, type Schema, type ValueOf } from './wire.ts'
 
 /** `''` in programs when it is absent on the wire. */
 const stringOrEmpty = v.optional(v.string(), '')
@@ -15,7 +15,7 @@ const unlessEmpty = (value: string | undefined): string | undefined => (value ==
 /** Absent, on both sides, when it is empty. */
 export const optionalString = converted(v.optional(v.string()), unlessEmpty, unlessEmpty)
 
-export const strings = v.array(v.string())
+export const stringArray = v.array(v.string())
 
 const invalidMachineId = 'machine ID invalid: expect letters, digits, dots, dashes and underscores'
 
@@ -29,8 +29,8 @@ type Page<Item> = { readonly items: readonly ValueOf<Schema<Item>>[]; readonly n
 
 /** One page of a list. An empty list is omitted, so an empty last page is `{}`. */
 // The return type is explicit: inferred, the declaration file expands `ValueOf` ten levels deep and never type-checks.
-export function page<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
-  const items = named(wireName, v.optional(v.array(item), []))
+export function listPage<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
+  const items = wireField(wireName, v.optional(v.array(item), []))
   const nextPageToken = described('Where the next page begins; absent on the last page', optionalString)
   return object(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
 }
@@ -42,8 +42,8 @@ export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
 export const unit = object({
   cameFrom: described('Extension: the machine that ran the unit before, and has its older log', optionalString),
   currentState: described('inactive, loaded or launched; a global unit is inactive in lists', optionalString),
-  targetState: named('desiredState', described('inactive, loaded or launched', optionalString)),
-  machineId: named('machineID', described('The machine that the unit is placed on', optionalString)),
+  targetState: wireField('desiredState', described('inactive, loaded or launched', optionalString)),
+  machineId: wireField('machineID', described('The machine that the unit is placed on', optionalString)),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
 })
@@ -54,7 +54,7 @@ export type FleetUnit = ValueOf<typeof unit>
 export const putOutcome = object({
   hash: described("SHA-1 of the unit's content, as its states have it", optionalString),
   kind: v.picklist(['created', 'replaced', 'updated']),
-  warnings: described('About the content, such as an unknown [X-Fleet] key', strings),
+  warnings: described('About the content, such as an unknown [X-Fleet] key', stringArray),
 })
 
 /**
@@ -70,7 +70,7 @@ const unitReason = object({
   hint: described('The remedy', optionalString),
   kind: described('A stable code; programs match on it, not on the text', v.string()),
   line: described('The line of the unit file: "line 4: ExecStart=/usr/bin/web"', optionalString),
-  log: described("The unit's last log lines, oldest first", converted(v.optional(strings), nonEmpty, nonEmpty)),
+  log: described("The unit's last log lines, oldest first", converted(v.optional(stringArray), nonEmpty, nonEmpty)),
   text: described('One sentence: "/usr/bin/web is not on this machine"', v.string()),
 })
 
@@ -123,7 +123,7 @@ const invalidOrder = 'expect an object with "start", "stop" or "restart" under "
 export const unitOrder = object(
   {
     kind: v.picklist(jobKinds, invalidOrder),
-    machineId: named(
+    machineId: wireField(
       'machineID',
       described(
         'Absent: every machine that has the unit',
@@ -142,13 +142,13 @@ export type UnitOrder = ValueOf<typeof unitOrder>
 
 export const unitState = object({
   hash: described('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
-  machineId: named('machineID', stringOrEmpty),
+  machineId: wireField('machineID', stringOrEmpty),
   name: v.string(),
   // A report in a newer daemon's format must not make the whole list unreadable.
   report: v.fallback(v.optional(unitReport), undefined),
-  activeState: named('systemdActiveState', stringOrEmpty),
-  loadState: named('systemdLoadState', stringOrEmpty),
-  subState: named('systemdSubState', stringOrEmpty),
+  activeState: wireField('systemdActiveState', stringOrEmpty),
+  loadState: wireField('systemdLoadState', stringOrEmpty),
+  subState: wireField('systemdSubState', stringOrEmpty),
 })
 
 /** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
@@ -172,10 +172,10 @@ export const machine = object({
       ),
     ),
   ),
-  hostName: named('hostname', described('Extension', optionalString)),
+  hostName: wireField('hostname', described('Extension', optionalString)),
   id: v.string(),
   metadata: v.optional(metadata, {}),
-  primaryIp: named('primaryIP', stringOrEmpty),
+  primaryIp: wireField('primaryIP', stringOrEmpty),
 })
 
 /** A machine that is up. `primaryIp` is `''` if the machine published none. */
@@ -205,23 +205,23 @@ export const metadataChange = converted(
   },
 )
 
-export const cordon = object({
+export const machineCordon = object({
   drain: described('Its units move to other machines, as far as they fit', v.boolean()),
-  machineId: named('machineID', v.string()),
+  machineId: wireField('machineID', v.string()),
 })
 
 /** Extension: a machine, up or not, that gets no new scheduled units. With `drain`, its units move away. */
-export type FleetCordon = ValueOf<typeof cordon>
+export type FleetCordon = ValueOf<typeof machineCordon>
 
-const released = described('IDs of lost machines whose units an operator allowed to move', strings)
+const released = described('IDs of lost machines whose units an operator allowed to move', stringArray)
 
-export const brake = converted(
+export const brakeStatus = converted(
   v.variant('held', [
     v.object({ held: v.literal(false), released }),
     v.object({
       held: v.literal(true),
       released,
-      lostMachines: strings,
+      lostMachines: stringArray,
       wouldMove: described('Units that would move now', v.number()),
       moved: described('Units that moved shortly before', v.number()),
       allowed: described('How many units may move', v.number()),
@@ -243,57 +243,57 @@ export const brake = converted(
 )
 
 /** Extension: whether the engine holds back the units of lost machines. */
-export type FleetBrake = ValueOf<typeof brake>
+export type FleetBrake = ValueOf<typeof brakeStatus>
 
-export const engine = object({
-  machineId: named('machineID', described('Absent while no machine holds the engine lease', optionalString)),
+export const engineLeader = object({
+  machineId: wireField('machineID', described('Absent while no machine holds the engine lease', optionalString)),
 })
 
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
-export type FleetEngine = ValueOf<typeof engine>
+export type FleetEngine = ValueOf<typeof engineLeader>
 
-export const certificate = object({
-  machineId: named('machineID', v.string()),
+export const machineCertificate = object({
+  machineId: wireField('machineID', v.string()),
   notAfter: described('RFC 3339, UTC', v.string()),
-  isOverdue: named('overdue', described('It should have been renewed by now', v.boolean())),
+  isOverdue: wireField('overdue', described('It should have been renewed by now', v.boolean())),
 })
 
 /** Extension: the certificate that the cluster issued to a machine. */
-export type FleetCertificate = ValueOf<typeof certificate>
+export type FleetCertificate = ValueOf<typeof machineCertificate>
 
 const storeMember = object({
   behind: described('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
   id: v.string(),
   leads: v.boolean(),
   name: described("Its machine's name or ID; empty until the member has started", v.string()),
-  peerUrls: named('peerURLs', strings),
-  problems: described('Health problems that the member reports, a sentence each', v.optional(strings)),
+  peerUrls: wireField('peerURLs', stringArray),
+  problems: described('Health problems that the member reports, a sentence each', v.optional(stringArray)),
   votes: described('False for a learner, until it has nearly caught up', v.boolean()),
 })
 
 /** Extension: a Raft member of the store. `behind` is absent if the member does not answer. */
 export type FleetStoreMember = ValueOf<typeof storeMember>
 
-export const store = object({
+export const storeMembership = object({
   mayFail: described('How many more members may fail before quorum is lost; negative without quorum', v.number()),
   members: v.array(storeMember),
 })
 
 /** Extension: the members of the cluster's store, and how many more of them may fail before quorum is lost. */
-export type FleetStore = ValueOf<typeof store>
+export type FleetStore = ValueOf<typeof storeMembership>
 
 const user = object({
   name: v.string(),
-  roles: described('Such as viewer or operator:web@*', strings),
-  hasToken: named('token', described('Whether the user has a token', v.boolean())),
-  hasPassword: named('password', described('Whether the user has a password', v.boolean())),
+  roles: described('Such as viewer or operator:web@*', stringArray),
+  hasToken: wireField('token', described('Whether the user has a token', v.boolean())),
+  hasPassword: wireField('password', described('Whether the user has a password', v.boolean())),
 })
 
 /** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
 export type FleetUser = ValueOf<typeof user>
 
 export const accessRules = object({
-  isOn: named('on', described('False: every client that reaches the API has all rights', v.boolean())),
+  isOn: wireField('on', described('False: every client that reaches the API has all rights', v.boolean())),
   users: v.array(user),
 })
 
@@ -311,17 +311,17 @@ const logLine = object({
 /** Extension: a journal entry of a unit, or of systemd about the unit. */
 export type FleetLogLine = ValueOf<typeof logLine>
 
-export const log = object({ lines: v.array(logLine), machineId: named('machineID', v.string()) })
+export const unitLog = object({ lines: v.array(logLine), machineId: wireField('machineID', v.string()) })
 
 /** Extension: log lines of a unit on one machine, oldest first. */
-export type FleetLog = ValueOf<typeof log>
+export type FleetLog = ValueOf<typeof unitLog>
 
 const verdict: Schema<Verdict> = v.variant('kind', [
   v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone']) }),
   v.object({ kind: v.literal('machine-id'), required: v.string() }),
   v.object({
     kind: v.literal('metadata'),
-    missing: v.array(v.object({ key: v.string(), allowed: strings, found: v.optional(v.string()) })),
+    missing: v.array(v.object({ key: v.string(), allowed: stringArray, found: v.optional(v.string()) })),
   }),
   v.object({ kind: v.literal('peer-missing'), peer: v.string() }),
   v.object({ kind: v.literal('conflict'), unit: v.string(), declaredBy: v.picklist(['this-unit', 'other-unit']) }),
@@ -330,7 +330,7 @@ const verdict: Schema<Verdict> = v.variant('kind', [
 
 const machineVerdict = object({
   fits: v.boolean(),
-  machineId: named('machineID', v.string()),
+  machineId: wireField('machineID', v.string()),
   rule: described('The rule that decided, such as metadata or conflict; fits if none objected', v.string()),
   text: described('The same as a sentence', v.string()),
   verdict: v.fallback(v.optional(verdict), undefined),
@@ -339,17 +339,17 @@ const machineVerdict = object({
 /** Whether one machine can run a unit. `verdict` is absent for a rule that only a newer daemon knows. */
 export type MachineVerdict = ValueOf<typeof machineVerdict>
 
-export const explanation = object({
-  lines: described('The summary, and then the lines about single machines', strings),
-  machineId: named('machineID', described('The machine that the unit is placed on', optionalString)),
+export const unitExplanation = object({
+  lines: described('The summary, and then the lines about single machines', stringArray),
+  machineId: wireField('machineID', described('The machine that the unit is placed on', optionalString)),
   machines: v.array(machineVerdict),
   situation: described('unknown, not-wanted, global, placed, about-to-move, waiting or unreadable', v.string()),
-  summary: described('The situation, and remarks that concern no single machine', strings),
+  summary: described('The situation, and remarks that concern no single machine', stringArray),
   unit: v.string(),
 })
 
 /** Extension: why a unit is placed where it is, or why it is not placed. */
-export type UnitExplanation = ValueOf<typeof explanation>
+export type UnitExplanation = ValueOf<typeof unitExplanation>
 
 /** Converts the scheduler's explanation to the API's. */
 export const explanationOf = ({ unit, situation, summary, lines, machines }: Explanation): UnitExplanation => ({
@@ -369,9 +369,9 @@ export const explanationOf = ({ unit, situation, summary, lines, machines }: Exp
 
 export const whatIfQuestion = v.union(
   [
-    v.strictObject({ drain: described('IDs of machines', strings) }),
-    v.strictObject({ lose: described('IDs of machines', strings) }),
-    v.strictObject({ remove: described('Names of units', strings) }),
+    v.strictObject({ drain: described('IDs of machines', stringArray) }),
+    v.strictObject({ lose: described('IDs of machines', stringArray) }),
+    v.strictObject({ remove: described('Names of units', stringArray) }),
   ],
   'expect an object with a list under one of "drain", "lose" and "remove"',
 )
@@ -381,10 +381,10 @@ export type WhatIfQuestion = ValueOf<typeof whatIfQuestion>
 
 export const whatIfResult = object({
   moves: v.array(object({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
-  placed: described('Units that wait now and would be placed', strings),
+  placed: described('Units that wait now and would be placed', stringArray),
   unplaced: described(
     'Units that would fit nowhere; the first 200 have the reason',
-    v.array(object({ summary: strings, unit: v.string() })),
+    v.array(object({ summary: stringArray, unit: v.string() })),
   ),
 })
 
@@ -399,20 +399,20 @@ const wrapped = <const Key extends string, Value>(key: Key, schema: Schema<Value
   )
 
 /** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
-export const events = {
+export const watchEventSchemas = {
   /** Discard all earlier events: a full snapshot follows. */
   reset: object({}),
   unit: wrapped('unit', unit),
   'unit-gone': object({ name: v.string() }),
   state: wrapped('state', unitState),
-  'state-gone': object({ machineId: named('machineID', v.string()), name: v.string() }),
+  'state-gone': object({ machineId: wireField('machineID', v.string()), name: v.string() }),
   machine: wrapped('machine', machine),
-  'machine-gone': object({ machineId: named('id', v.string()) }),
+  'machine-gone': object({ machineId: wireField('id', v.string()) }),
   /** The events so far add up to the cluster at one revision of the store. */
   synced: object({}),
 }
 
 /** An event that the daemon sends. */
 export type ServerEvent = {
-  [Kind in keyof typeof events]: { readonly kind: Kind } & ValueOf<(typeof events)[Kind]>
-}[keyof typeof events]
+  [Kind in keyof typeof watchEventSchemas]: { readonly kind: Kind } & ValueOf<(typeof watchEventSchemas)[Kind]>
+}[keyof typeof watchEventSchemas]

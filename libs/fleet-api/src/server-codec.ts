@@ -1,6 +1,6 @@
 /** The encoders that the daemon needs outside of a route's reply. */
 import { type JsonValue, renderGoJson } from '@cluster/go-text'
-import { errorBody, events, type ServerEvent, type UnitReport, unitReport } from './schema.ts'
+import { errorBody, type ServerEvent, type UnitReport, unitReport, watchEventSchemas } from './schema.ts'
 import { decode, encode, type Schema } from './wire.ts'
 
 /** The body of an error reply. */
@@ -9,7 +9,7 @@ export const renderError = (code: number, message: string): string =>
 
 /** One server-sent event of `GET watch`. */
 export const renderEvent = (event: ServerEvent, id: string): string =>
-  `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(encode<Schema>(events[event.kind], event))}\n\n`
+  `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(encode<Schema>(watchEventSchemas[event.kind], event))}\n\n`
 
 /** A report as JSON. The registry stores it in the same form as the API sends it. */
 export const encodeReport = (report: UnitReport): JsonValue => encode(unitReport, report)

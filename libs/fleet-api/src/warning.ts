@@ -12,19 +12,9 @@ export function encodeWarning(text: string): string {
   return `299 fleetd ${ascii}`
 }
 
-/**
- * Extracts the texts from a header value, which may hold several warnings. Other codes and malformed ones are skipped.
- */
-export const decodeWarnings = (value: string): readonly string[] =>
-  Array.from(value.matchAll(/(?:^|, )299 \S+ ("(?:[^"\\]|\\.)*")/g), ([, quoted = '']) => textIn(quoted)).filter(
-    (text) => text !== undefined,
-  )
+/** The JSON string in a warning. The pattern admits only what `JSON.parse` accepts. */
+const warningText = /(?:^|, )299 \S+ ("(?:[^"\\\0-\x1f]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*")/g
 
-function textIn(quoted: string): string | undefined {
-  try {
-    const text: unknown = JSON.parse(quoted)
-    return typeof text === 'string' ? text : undefined
-  } catch {
-    return undefined
-  }
-}
+/** Extracts the texts from a header value, which may hold several warnings. Other codes and malformed ones are skipped. */
+export const decodeWarnings = (value: string): readonly string[] =>
+  Array.from(value.matchAll(warningText), ([, quoted = '']) => String(JSON.parse(quoted)))

@@ -4,8 +4,8 @@ import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { EventSourceMessage } from 'eventsource-parser'
 import { FleetApiError, isTransientError } from './errors.ts'
-import type { Reply } from './route-caller.ts'
-import { events, type ServerEvent } from './schema.ts'
+import type { RouteReply } from './route-caller.ts'
+import { type ServerEvent, watchEventSchemas } from './schema.ts'
 import type { Schema } from './wire.ts'
 
 /**
@@ -25,11 +25,11 @@ export type WatchOptions = {
 type WatchSource = WatchOptions & {
   readonly endpoint: string
   /** Opens the stream after the event with this ID; `''` asks for a snapshot. */
-  readonly open: (after: string, signal: AbortSignal) => Promise<Reply>
+  readonly open: (after: string, signal: AbortSignal) => Promise<RouteReply>
   readonly clock: Pick<Clock, 'sleep'> | undefined
 }
 
-const eventSchemas = new Map<string, Schema>(Object.entries(events))
+const eventSchemas = new Map<string, Schema>(Object.entries(watchEventSchemas))
 
 const reconnectDelayMs = 1000
 

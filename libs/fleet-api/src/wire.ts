@@ -33,7 +33,7 @@ type Encodable = Schema & {
   readonly item?: Schema
 }
 
-/** A JSON object whose fields may be {@link named}. `message` is the error for a missing field or another type. */
+/** A JSON object whose fields may be {@link wireField}. `message` is the error for a missing field or another type. */
 export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
   const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
     key,
@@ -65,7 +65,7 @@ export function object<const Of extends Fields>(fields: Of, message?: string): S
 }
 
 /** A field of an {@link object} that has another name on the wire. */
-export const named = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
+export const wireField = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
 
 /** Adds the description that the OpenAPI document shows. Like `v.pipe`, but decoding skips the extra step. */
 export function described<Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> {
@@ -96,7 +96,7 @@ export function converted<Of extends Schema, Value>(
 }
 
 /** A JSON object with one field, which programs see as the field's value. */
-export const single = <Of extends Schema>(key: string, schema: Of, message?: string): Schema<ValueOf<Of>> =>
+export const singleField = <Of extends Schema>(key: string, schema: Of, message?: string): Schema<ValueOf<Of>> =>
   converted(
     object<Fields>({ [key]: schema }, message),
     (wire) => wire[key] as ValueOf<Of>,

@@ -7,7 +7,7 @@ import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import type { SubmissionError } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
 import type { PendingUnit } from './wait/poll-units.ts'
-import { primaryState, reasonOf } from './wait/unit-status.ts'
+import { primaryState, unitReasonOf } from './wait/unit-status.ts'
 
 export type FleetOpsErrorCode =
   /** The cluster has no such unit, template or machine. */
@@ -65,7 +65,7 @@ export function timeoutError({ name, status }: PendingUnit, verb: string): Fleet
 
 function stateError(code: FleetOpsErrorCode, what: string, state: FleetUnitState): FleetOpsError {
   const { machineId } = state
-  const reason = reasonOf(state)
+  const reason = unitReasonOf(state)
   const { text, line, hint, log = [] } = reason
   const details = [...(line === undefined ? [] : [line]), ...log].map((detail) => `\n  ${detail}`).join('')
   return new FleetOpsError(code, `${what} on ${machineId}: ${text}${details}`, { reason, machineId, hint })

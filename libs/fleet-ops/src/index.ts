@@ -17,7 +17,7 @@ export {
   findStates,
   findUnits,
   findUnitsToDestroy,
-  machinesOf,
+  machinesWithUnit,
   nearestNames,
   type ResolvedUnits,
   resolveUnits,
@@ -37,18 +37,18 @@ export {
   type SubmittingVerb,
 } from './units/submission.ts'
 export {
-  noticeText,
   type SubmissionErrorText,
   submissionErrorLines,
   submissionErrorText,
+  submissionNoticeText,
 } from './units/submission-text.ts'
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateOf } from './units/submit.ts'
 export { suggestArgument } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
 export { runOperation } from './wait/poll.ts'
 export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
-export { keepsOldRun, type StartOutcome } from './wait/start-outcome.ts'
-export { isActive, isUp, primaryState, reasonOf, type UnitStatus } from './wait/unit-status.ts'
+export { isRestartRefused, type StartOutcome } from './wait/start-outcome.ts'
+export { isActive, isUp, primaryState, type UnitStatus, unitReasonOf } from './wait/unit-status.ts'
 export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 
 // The cluster and its machines.
@@ -72,7 +72,7 @@ export {
   shortMachineId,
   withMachineLabels,
 } from './cluster/machine-label.ts'
-export { type MachineTarget, resolveMachineTarget, type TargetError } from './cluster/machine-target.ts'
+export { type MachineTarget, type MachineTargetError, resolveMachineTarget } from './cluster/machine-target.ts'
 export { type FleetSnapshot, readMachines, readSnapshot, statesOf } from './cluster/read-snapshot.ts'
 export {
   type ClusterProblem,
@@ -98,10 +98,10 @@ export {
 export { explainUnit } from './explain/explain-unit.ts'
 export { groupBy, groupReasons, type MachineReason, type ReasonGroup } from './explain/machine-reasons.ts'
 export { reasonDetails, reasonLines } from './explain/reason-text.ts'
-export { runYielding } from './explain/run-yielding.ts'
+export { runCooperatively } from './explain/run-cooperatively.ts'
 export {
   planWhatIf,
-  questionText,
+  renderWhatIfQuestion,
   type WhatIfError,
   type WhatIfPlan,
   type WhatIfQuestion,
@@ -129,6 +129,6 @@ export { type FileLine, fileLineText, sourceOf, storedSource, type UnitSource } 
 
 export { checkHost } from './doctor/check-host.ts'
 export type { HostCheck, HostProbe } from './doctor/host-probe.ts'
-export { formatShort, journalFormats, logHostOf, type UnitLogLine } from './logs/journal-formats.ts'
+export { formatJournalShort, journalFormats, logHostOf, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
 export { joinTruncated, pluralize } from './text.ts'

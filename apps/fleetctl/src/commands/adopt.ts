@@ -19,7 +19,7 @@ import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printRefusal, printStderr, printUsage } from '../print/messages.ts'
-import { printEvents } from '../print/progress.ts'
+import { runWithProgress } from '../print/progress.ts'
 
 const adoptFlags = {
   all: booleanFlag({ help: 'Take over all services whose files are in /etc/systemd/system' }),
@@ -111,7 +111,7 @@ async function adopt(context: FleetContext, { own, options }: AdoptionCandidate,
     check: (_, { unit }) => ({ isDone: unit?.currentState === 'launched' }),
     timeoutMs: 90_000,
   })
-  const timedOut = await printEvents(context, adopted)
+  const timedOut = await runWithProgress(context, adopted)
   io.stdout.write(`Unit ${name} belongs to the cluster, and still runs${asProcess(own)}\n`)
   if (timedOut.length > 0) printStderr(context, `fleetd has not reported it yet; see "fleetctl status ${name}"`)
 }

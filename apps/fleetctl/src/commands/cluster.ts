@@ -11,25 +11,32 @@ import {
   type FlagValues,
   type Invocation,
   integerFlag,
+  renderLines,
   stringFlag,
 } from '@cluster/cli'
 import { isIpAddress } from '@cluster/http'
 import { joinPem } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
-import { joinCluster, readJoinToken } from '@cluster/trust'
+import { joinCluster, type MachineCertificate, readJoinToken, rotateClusterAuthority } from '@cluster/trust'
 import {
   createClusterAuthority,
   createMachineRequest,
   isOfAnotherCluster,
+  machineStorageOf,
   openClusterAuthority,
   writeMachineCredentials,
 } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
-import { type ClusterFolders, clusterFileFlags, clusterFoldersIn, rootSubcommand } from '../machines/cluster-files.ts'
+import {
+  type ClusterFolders,
+  clusterFileFlags,
+  clusterFoldersIn,
+  openLocalAuthority,
+  rootSubcommand,
+} from '../machines/cluster-files.ts'
 import { chooseHostAddress } from '../machines/host-address.ts'
-import { rotateAuthority } from '../machines/rotate-authority.ts'
-import { storeMembers } from '../machines/store-members.ts'
+import { joinStoreMembers } from '../machines/store-members.ts'
 import { settingsError } from '../print/messages.ts'
 
 const initFlags = {
@@ -39,6 +46,11 @@ const initFlags = {
 }
 
 const joinFlags = { ...initFlags, store: booleanFlag({ help: 'This machine keeps the store, too' }) }
+
+const rotateFlags = {
+  ...clusterFileFlags,
+  timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
+}
 
 const setupHelp =
   'Makes certificates for this machine, and writes them and the configuration of fleetd. Needs root; start fleetd next.\n' +
@@ -80,13 +92,10 @@ export const command: CommandGroup<Context> = {
       name: 'rotate-ca',
       summary: 'Give the cluster a new authority, and each machine a new certificate',
       description: 'Run it on the first machine, while the cluster runs. Needs root.',
-      flags: {
-        ...clusterFileFlags,
-        timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
-      },
+      flags: rotateFlags,
       argsMax: 0,
       errorPrefix: 'Error with "cluster rotate-ca": ',
-      run: (context, { flags }) => rotateAuthority(context, flags),
+      run: rotateCa,
     }),
   ],
 }
@@ -209,7 +218,7 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
   }
   const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.port)
-  const { peerUrls, clientUrls } = await storeMembers(joined.store[0], tls, keepsStore ? peer : undefined)
+  const { peerUrls, clientUrls } = await joinStoreMembers(joined.store[0], tls, keepsStore ? peer : undefined)
   await conf.set({
     trust_dir: folders.trust,
     ...auditLogOf(conf, folders),
@@ -230,3 +239,29 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
     context.io.stdout.write('It runs units. Start and stop them on a machine that keeps the store.\n')
   return exitCodes.done
 }
+
+const rotationSteps = { prepare: 'Machines learn the new authority.', sign: 'Machines get new certificates.' }
+
+/** Creates a new CA, and waits while fleetd distributes it to all machines. */
+async function rotateCa({ io, clock, signal }: Context, { flags }: Invocation<typeof rotateFlags>): Promise<number> {
+  const folders = clusterFoldersIn(flags.dir)
+  const options = { storage: machineStorageOf(folders), timeoutMs: flags.timeout * 1000, clock, signal }
+  for await (const event of rotateClusterAuthority(await openLocalAuthority(folders), options)) {
+    if (event.kind === 'step') io.stderr.write(`${rotationSteps[event.step]}\n`)
+    else if (event.kind === 'finished') {
+      io.stdout.write(`The cluster has a new authority, for these machines:\n${renderMachines(event.machines)}`)
+      io.stdout.write(`Old tokens and old copies of ${folders.authority} no longer work. Make a new copy.\n`)
+      return exitCodes.done
+    } else {
+      const remedy =
+        event.pending.length === 0
+          ? 'Check that fleetd runs on this machine and reaches the store.\n'
+          : `Start these machines, or shut them out with "fleetctl machine revoke":\n${renderMachines(event.pending)}`
+      io.stderr.write(`The rotation is not finished. It goes on by itself.\n${remedy}`)
+    }
+  }
+  return signal.aborted ? exitCodes.interrupted : exitCodes.failed
+}
+
+const renderMachines = (all: readonly MachineCertificate[]): string =>
+  renderLines(all.map(({ machine, certificate }) => `  ${machine} ${certificate.extensions.subjectAltName[0]?.value}`))

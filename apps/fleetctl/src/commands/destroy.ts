@@ -17,7 +17,7 @@ import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { unitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
-import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
+import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { collectResults, printNotFound } from '../print/results.ts'
 
 export const command = unitsCommand({
@@ -51,7 +51,7 @@ export const command = unitsCommand({
       }
     }
     if (flags.noBlock) return exitCode
-    const timeoutMs = timeoutOf(flags.blockAttempts)
+    const timeoutMs = blockTimeoutMs(flags.blockAttempts)
     return (await waitUntilGone(context, destroyed, { statesBefore, timeoutMs })) || exitCode
   },
 })
@@ -63,7 +63,7 @@ async function waitUntilGone(
 ): Promise<number> {
   const labels = createMachineLabels(context)
   try {
-    const leftovers = await printEvents(context, waitForRemoval(context, names, options))
+    const leftovers = await runWithProgress(context, waitForRemoval(context, names, options))
     for (const { name, states } of leftovers) {
       const running = states.filter(isActive)
       const cell = await labels.of(states.map(({ machineId }) => machineId))

@@ -8,7 +8,7 @@ import {
   type LogLocation,
   type MachinesById,
   machineLabel,
-  machinesOf,
+  machinesWithUnit,
   parseUnitArguments,
   readMachines,
   resolveUnits,
@@ -77,7 +77,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
     return await printAll(names.map((unit) => ({ unit, machineId: id })))
   }
   const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
-    (await machinesOf(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
+    (await machinesWithUnit(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
   const places = (await Promise.all(units.map(placesOf))).flat()
   if (places.length === 0) return printRefusal(context, `Unit ${names.join(' ')} does not appear to be running.`)
   const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)

@@ -5,9 +5,9 @@ import type { FleetMachine } from '@cluster/fleet-api'
 import { filterMachines, shortMachineId } from '@cluster/fleet-ops'
 import { fullFlag, machineCompletions, noLegendFlag, watchFlag } from '../flags.ts'
 import { describeFailure, printRefusal } from '../print/messages.ts'
-import { type Columns, listCommand, tableOf } from '../shared/lists.ts'
+import { type ListColumns, listCommand, tableOf } from '../shared/lists.ts'
 
-const columnsFor = (full: boolean): Columns<FleetMachine> => ({
+const columnsFor = (full: boolean): ListColumns<FleetMachine> => ({
   machine: ({ id }) => shortMachineId(id, { full }),
   ip: ({ primaryIp }) => primaryIp || '-',
   host: ({ hostName }) => hostName ?? '-',

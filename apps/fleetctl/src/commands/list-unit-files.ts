@@ -7,7 +7,7 @@ import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { unitCompletions } from '../flags.ts'
 import { printStderr } from '../print/messages.ts'
-import { type Columns, filterUnitRows, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
+import { filterUnitRows, type ListColumns, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
 
 const rowOf = (unit: FleetUnit) => ({
   ...unit,
@@ -18,7 +18,7 @@ const rowOf = (unit: FleetUnit) => ({
 
 type Row = ReturnType<typeof rowOf>
 
-function columnsFor(machines: MachinesById, full: boolean): Columns<Row> {
+function columnsFor(machines: MachinesById, full: boolean): ListColumns<Row> {
   const target = (row: Row): string => (row.isGlobal ? 'global' : machineLabel(row.machineId, machines, { full }))
   return {
     unit: ({ name }) => name,

@@ -6,9 +6,9 @@ import { type MachinesById, machineLabel, readMachines, reasonLines, systemdStat
 import { shortHash } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { unitCompletions } from '../flags.ts'
-import { type Columns, filterUnitRows, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
+import { filterUnitRows, type ListColumns, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
 
-const columnsFor = (machines: MachinesById, full: boolean): Columns<FleetUnitState> => ({
+const columnsFor = (machines: MachinesById, full: boolean): ListColumns<FleetUnitState> => ({
   unit: ({ name }) => name,
   machine: ({ machineId }) => machineLabel(machineId, machines, { full }),
   load: ({ loadState }) => loadState || '-',

@@ -14,8 +14,8 @@ import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
 import { unitsCommand } from '../fleet-command.ts'
 import { printFailure, printLog, printStderr } from '../print/messages.ts'
-import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
-import { collectResults, printNotFound, type Results } from '../print/results.ts'
+import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { collectResults, printNotFound, type UnitResults } from '../print/results.ts'
 import { createStartPrinter } from '../print/start-events.ts'
 
 const restartFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
@@ -31,7 +31,7 @@ export const command = unitsCommand({
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, fleet, files, signal } = context
   using results = collectResults(io, flags.output)
-  const timeoutMs = timeoutOf(flags.blockAttempts)
+  const timeoutMs = blockTimeoutMs(flags.blockAttempts)
   /** The restart that has begun and not finished. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {
@@ -50,7 +50,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       },
     )
     const print = createRestartPrinter(context, results, timeoutMs)
-    const isDone = await printEvents(context, restart, async (event) => {
+    const isDone = await runWithProgress(context, restart, async (event) => {
       if (event.kind === 'restart-finished') current = undefined
       if (event.kind !== 'restart-begun') return await print(event)
       current = event
@@ -68,7 +68,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   }
 }
 
-function createRestartPrinter(context: FleetContext, results: Results, timeoutMs: number | undefined) {
+function createRestartPrinter(context: FleetContext, results: UnitResults, timeoutMs: number | undefined) {
   const labels = createMachineLabels(context)
   const printStart = createStartPrinter(context, { verb: 'start', results, labels, timeoutMs })
   return async (event: Exclude<RestartEvent, { kind: 'restart-begun' }>): Promise<void> => {

@@ -8,8 +8,8 @@ import { machineLabel, machinesById, resolveMachineTarget } from '@cluster/fleet
 import type { FleetContext } from '../context.ts'
 import { machineCompletions, sshPortFlag } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { isReachable, runSsh, sshFailedExitCode } from '../machines/on-machine.ts'
-import { processFolderOf } from '../machines/process-machine.ts'
+import { supervisorDirOf } from '../machines/published-status.ts'
+import { checkSshAddress, runSsh, sshFailedExitCode } from '../machines/run-on-machine.ts'
 import { knownHostsFile, sshCommandLine } from '../machines/ssh.ts'
 import { printHint, printRefusal } from '../print/messages.ts'
 
@@ -50,12 +50,12 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
     return exitCodes.failed
   }
   const machine = found.value
-  if ((await processFolderOf(context, machine.id)) !== undefined)
+  if ((await supervisorDirOf(context, machine.id)) !== undefined)
     return printRefusal(
       context,
       `${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed`,
     )
-  if (!isReachable(context, machine)) return exitCodes.failed
+  if (!checkSshAddress(context, machine)) return exitCodes.failed
   await host.makeFolderFor(knownHostsFile(context))
   const [program, ...call] = sshCommandLine(context, machine.primaryIp, {
     port: flags.sshPort,

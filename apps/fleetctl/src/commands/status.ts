@@ -8,7 +8,7 @@ import { type FleetUnit, orUnsupported } from '@cluster/fleet-api'
 import {
   didYouMean,
   machineLabel,
-  machinesOf,
+  machinesWithUnit,
   readMachines,
   resolveUnits,
   type UnitArgument,
@@ -17,8 +17,8 @@ import {
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
-import { runOnMachine } from '../machines/on-machine.ts'
-import { printPublishedStatus, processFolderOf, reasonWithoutLog } from '../machines/process-machine.ts'
+import { printPublishedStatus, reasonWithoutLog, supervisorDirOf } from '../machines/published-status.ts'
+import { runOnMachine } from '../machines/run-on-machine.ts'
 import { readApiLog } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
 import { printFailure, printHint, printRefusal, printStderr } from '../print/messages.ts'
@@ -65,7 +65,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   let isFirst = true
   const printUnit = async (argument: UnitArgument): Promise<void> => {
     const unit = await context.fleet.getUnit(argument.name, context.signal)
-    const ids = unit === undefined ? [] : await machinesOf(context.fleet, unit, context.signal)
+    const ids = unit === undefined ? [] : await machinesWithUnit(context.fleet, unit, context.signal)
     if (unit === undefined || ids.length === 0) {
       if (!byPattern.has(argument.name)) exits.push(await printNotLoaded(context, argument, unit))
       return
@@ -100,7 +100,7 @@ async function printNotLoaded(context: FleetContext, argument: UnitArgument, uni
 async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: string, port: number): Promise<number> {
   const { io, host, fleet, signal } = context
   const { name } = unit
-  const directory = await processFolderOf(context, machineId)
+  const directory = await supervisorDirOf(context, machineId)
   if (directory !== undefined) {
     const [description, manager] = [await host.describeProcess(directory, name), `processes of fleetd, in ${directory}`]
     const log = host.readProcessLog({ directory, unit: name, lines: 10, signal })

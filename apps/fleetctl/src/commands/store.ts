@@ -32,7 +32,7 @@ import {
   requireRoute,
   valueOrRefuse,
 } from '../print/messages.ts'
-import { type Columns, tableOf } from '../shared/lists.ts'
+import { type ListColumns, tableOf } from '../shared/lists.ts'
 
 /** Declares `add` or `remove`. */
 const changeCommand = (name: string, summary: string, description: string, change: typeof add) => ({
@@ -107,7 +107,7 @@ async function withStore(
 }
 
 function printStore({ io }: FleetContext, store: FleetStore, form: OutputForm): number {
-  const columns: Columns<FleetStoreMember> = {
+  const columns: ListColumns<FleetStoreMember> = {
     member: ({ name }) => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-'),
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
     state: stateOf,

@@ -17,15 +17,15 @@ import {
   type FleetSnapshot,
   findMachines,
   machineLabel,
-  noticeText,
   parseUnitArguments,
   planWhatIf,
   pluralize,
-  questionText,
   readSnapshot,
   readUnitFiles,
+  renderWhatIfQuestion,
   resolveUnits,
-  runYielding,
+  runCooperatively,
+  submissionNoticeText,
   type WhatIfPlan,
   type WhatIfQuestion,
   whatIfErrorLines,
@@ -94,7 +94,7 @@ export const command = fleetCommand({
     const plan = planWhatIf(question, planner, snapshot)
     if (!plan.ok)
       return printRefusal(context, ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())))
-    const title = questionText(question, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
+    const title = renderWhatIfQuestion(question, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
     const style = { ...textStyleFor(context, 'stdout', snapshot.machines, flags), isDrain: question.kind === 'drain' }
     const asking = { context, planner, snapshot, question, title, flags, style }
     return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
@@ -129,7 +129,7 @@ function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly strin
 function answerChanges(asking: WhatIfRun, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
   const { context, planner, snapshot, question, title, flags, style } = asking
   const { io } = context
-  for (const notice of plan.notices) printLog(context, 'WARN', noticeText(notice))
+  for (const notice of plan.notices) printLog(context, 'WARN', submissionNoticeText(notice))
   const consequences = consequencesOf(planner, plan, snapshot)
   if (flags.output === 'json') {
     const facts = consequencesJson(consequences, snapshot.machines)
@@ -153,7 +153,7 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
     }
   }
   const onSlice = (step: LossProgress): void => progress.show(progressText(step))
-  const { last, isComplete } = await runYielding(steps(), { clock, signal, onSlice })
+  const { last, isComplete } = await runCooperatively(steps(), { clock, signal, onSlice })
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last

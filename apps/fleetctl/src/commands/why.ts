@@ -21,7 +21,7 @@ import { fullFlag, unitCompletions } from '../flags.ts'
 import { fleetCommand } from '../fleet-command.ts'
 import { printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
 import { type TextStyle, textStyleFor } from '../print/text-style.ts'
-import { labelMachines, renderWhy } from '../print/why-report.ts'
+import { renderWhy, withLabeledMachines } from '../print/why-report.ts'
 
 export const command = fleetCommand({
   usage: '[--machine MACHINE] UNIT',
@@ -59,7 +59,7 @@ export const command = fleetCommand({
     const shown = id === '' ? answer : { ...answer, lines: answer.summary, reasons }
     const style = textStyleFor(context, 'stdout', machines, flags)
     if (flags.output === 'json') printJson(context.io, jsonOf(shown, snapshot))
-    else if (flags.output === 'plain') printPlain(context, labelMachines(shown, machines, flags.full), style)
+    else if (flags.output === 'plain') printPlain(context, withLabeledMachines(shown, machines, flags.full), style)
     else context.io.stdout.write(renderWhy(shown, statesOf(snapshot, shown.unit), style))
     return exitCodes.done
   },

@@ -5,7 +5,7 @@ import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/pro
 import { basename, dirname, join } from 'node:path'
 import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops'
 import { encodeText, type LintContext, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'
-import { fileOfError, unitFileBytesMax } from './local-files.ts'
+import { classifyFileError, unitFileBytesMax } from './local-files.ts'
 
 /** A path that cannot be linted, with the reason and the remedy. */
 type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
@@ -105,7 +105,7 @@ async function readUnit(path: string): Promise<LintFile> {
 function unreadableOf(path: string, error: unknown): UnreadableFile {
   if (error instanceof TooLarge)
     return { path, why: error.message, remedy: 'check that it is the right file or folder' }
-  const found = fileOfError(error)
+  const found = classifyFileError(error)
   return found.kind === 'unreadable'
     ? { path, why: found.why, remedy: found.remedy }
     : { path, why: 'there is no such file', remedy: 'check the name, or the folder you are in' }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expandPatterns } from '@cluster/fleet-ops'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createFileReader, fileOfError, unitFileBytesMax } from './local-files.ts'
+import { classifyFileError, createFileReader, unitFileBytesMax } from './local-files.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -49,7 +49,7 @@ it.each([
 
 it('a file without read permission is reported as unreadable', () => {
   const error = Object.assign(new Error('EACCES: permission denied, open'), { code: 'EACCES' })
-  expect(fileOfError(error)).toMatchObject({ kind: 'unreadable', why: 'permission denied' })
+  expect(classifyFileError(error)).toMatchObject({ kind: 'unreadable', why: 'permission denied' })
 })
 
 it.each([

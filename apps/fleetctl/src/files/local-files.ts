@@ -71,7 +71,7 @@ function readUnit(path: string): FoundFile {
     if (found.size > unitFileBytesMax) return tooLarge(found.size)
     return decode(readFileSync(path))
   } catch (error) {
-    return fileOfError(error)
+    return classifyFileError(error)
   }
 }
 
@@ -85,7 +85,7 @@ function decode(bytes: Uint8Array): FoundFile {
 }
 
 /** Maps a file system error to `absent` or `unreadable`. Never throws. */
-export function fileOfError(error: unknown): FoundFile {
+export function classifyFileError(error: unknown): FoundFile {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   switch (code) {
     case 'ENOENT':

@@ -4,7 +4,7 @@ import { exitCodes, isInterruption } from '@cluster/cli'
 import { type LogLocation, locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetContext } from '../context.ts'
-import { sshFailedExitCode } from './on-machine.ts'
+import { sshFailedExitCode } from './run-on-machine.ts'
 import { type LogRequest, printUnitLog } from './unit-log.ts'
 
 /** How often to check where the units run. */

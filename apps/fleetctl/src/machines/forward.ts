@@ -4,7 +4,12 @@ import { connect } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 
 /** Returns when either direction ends. @throws the system error if the connection fails */
-export async function forward(path: string, input: Readable, output: Writable, signal: AbortSignal): Promise<void> {
+export async function pipeThroughSocket(
+  path: string,
+  input: Readable,
+  output: Writable,
+  signal: AbortSignal,
+): Promise<void> {
   const socket = connect({ path, signal })
   await once(socket, 'connect')
   const ended = Promise.race([once(socket, 'close'), once(input, 'end')])

@@ -12,7 +12,7 @@ const timeoutMs = 15_000
 export type StoreMembers = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
 
 /** Lists the store's members. With `peerUrl`, first adds this machine as a member. @throws V2ApiError */
-export async function storeMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMembers> {
+export async function joinStoreMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMembers> {
   await using api = apiOf(store, tls)
   const all = await api.members.list()
   const peerUrls = all.flatMap((member) => member.peerUrls)

@@ -8,8 +8,8 @@ import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster
 import { journalFormats, type LogLocation, logHostOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printRefusal, printStderr } from '../print/messages.ts'
-import { runOnMachine } from './on-machine.ts'
-import { processFolderOf } from './process-machine.ts'
+import { supervisorDirOf } from './published-status.ts'
+import { runOnMachine } from './run-on-machine.ts'
 
 export type LogRequest = {
   /** The number of latest lines; absent: all lines since `sinceMs`. */
@@ -24,7 +24,7 @@ export type LogRequest = {
 
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
 export async function printUnitLog(context: FleetContext, place: LogLocation, request: LogRequest): Promise<number> {
-  const folder = await processFolderOf(context, place.machineId)
+  const folder = await supervisorDirOf(context, place.machineId)
   if (folder !== undefined) return await printSupervisorLog(context, place, request, folder)
   const { lines = 'all', sinceMs, follow, output, sudo, sshPort } = request
   const isElsewhere = !sudo && (await context.host.machineId()) !== place.machineId

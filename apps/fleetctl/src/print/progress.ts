@@ -17,10 +17,11 @@ import type { FleetContext } from '../context.ts'
 import { describeFailure, printRefusal, printStderr } from './messages.ts'
 
 /** The length of one attempt of `--block-attempts`. */
-export const attemptMs = 2000
+export const blockAttemptMs = 2000
 
 /** `--block-attempts` as a timeout; 0 means no limit. */
-export const timeoutOf = (attempts: number): number | undefined => (attempts <= 0 ? undefined : attempts * attemptMs)
+export const blockTimeoutMs = (attempts: number): number | undefined =>
+  attempts <= 0 ? undefined : attempts * blockAttemptMs
 
 const goalTexts: Readonly<Record<WaitGoal, string>> = {
   loaded: 'to be loaded',
@@ -34,7 +35,7 @@ const goalTexts: Readonly<Record<WaitGoal, string>> = {
 const isWaiting = (event: { readonly kind: string }): event is WaitingEvent => event.kind === 'waiting'
 
 /** Runs an operation. Shows its `waiting` events as a progress line, and passes all other events to `print`. */
-export async function printEvents<Event extends { readonly kind: string }, Value>(
+export async function runWithProgress<Event extends { readonly kind: string }, Value>(
   { io, clock }: FleetContext,
   operation: AsyncGenerator<Event, Value>,
   print: (event: Event) => void | Promise<void> = () => {},

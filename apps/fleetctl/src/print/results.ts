@@ -19,7 +19,7 @@ type UnitResult = {
   readonly reason: string | null
 }
 
-export type Results = Disposable & {
+export type UnitResults = Disposable & {
   /** Prints a line of the original's output, unless the output is JSON. */
   readonly line: (text: string) => void
   readonly note: (unit: string, change: Partial<Omit<UnitResult, 'unit'>>) => void
@@ -28,7 +28,7 @@ export type Results = Disposable & {
 const unchanged = { action: 'unchanged', targetState: null, currentState: null, machine: null, reason: null } as const
 
 /** Disposal prints the JSON list, if requested, so that partial results are also reported after a failure. */
-export function collectResults(io: Io, form: OutputForm): Results {
+export function collectResults(io: Io, form: OutputForm): UnitResults {
   const byUnit = new Map<string, UnitResult>()
   return {
     line: (text) => {
@@ -46,7 +46,7 @@ export function collectResults(io: Io, form: OutputForm): Results {
 /** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
 export async function printNotFound(
   context: FleetContext,
-  results: Results,
+  results: UnitResults,
   { units, unmatched }: ResolvedUnits,
   found: ReadonlyMap<string, unknown>,
 ): Promise<number> {
@@ -60,8 +60,8 @@ export async function printNotFound(
 }
 
 /** Prints the original's `Unit NAME STATE on MACHINE`. */
-export async function printReached(
-  results: Results,
+export async function printUnitState(
+  results: UnitResults,
   labels: MachineLabels,
   { unit, currentState = '', machineId }: Extract<StartEvent, { kind: 'reached' }>,
 ): Promise<void> {

@@ -5,32 +5,31 @@
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
-  keepsOldRun,
+  isRestartRefused,
   type PendingUnit,
   primaryState,
   reasonLines,
-  reasonOf,
   type StartEvent,
   statesOf,
+  targetStateOf,
+  unitReasonOf,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printHint, printStderr } from './messages.ts'
-import { attemptMs, type MachineLabels } from './progress.ts'
-import { printReached, type Results } from './results.ts'
+import { blockAttemptMs, type MachineLabels } from './progress.ts'
+import { printUnitState, type UnitResults } from './results.ts'
 import { textStyleFor } from './text-style.ts'
 import { renderWhy } from './why-report.ts'
 
 type StartOutput = {
   readonly verb: 'load' | 'start'
-  readonly results: Results
+  readonly results: UnitResults
   readonly labels: MachineLabels
   readonly timeoutMs: number | undefined
 }
 
 type EventOf<Kind> = Extract<StartEvent, { kind: Kind }>
-
-const targetStates = { load: 'loaded', start: 'launched' }
 
 export function createStartPrinter(context: FleetContext, output: StartOutput): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
@@ -41,7 +40,7 @@ export function createStartPrinter(context: FleetContext, output: StartOutput): 
       case 'waiting':
         return
       case 'reached':
-        return await printReached(results, labels, event)
+        return await printUnitState(results, labels, event)
       case 'triggered':
         return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
       case 'already': {
@@ -63,7 +62,7 @@ export function createStartPrinter(context: FleetContext, output: StartOutput): 
         results.note(event.unit, { action: 'failed', reason: 'stopped or destroyed by somebody else' })
         return printStderr(
           context,
-          `${event.unit} is no longer to be ${targetStates[verb]}: somebody else has stopped or destroyed it`,
+          `${event.unit} is no longer to be ${targetStateOf[verb]}: somebody else has stopped or destroyed it`,
         )
       case 'unschedulable':
         results.note(event.unit, { reason: event.answer.lines[0] ?? null })
@@ -102,12 +101,12 @@ async function printResults(
     results.flatMap(({ state, outcome }) => (outcome.kind === kind && state.report !== undefined ? [state] : []))
   const style = { cell: await output.labels.of(results.map(({ state }) => state.machineId)), source }
   const [failed, ended] = [statesWith('failed'), statesWith('ended')]
-  if (failed[0] !== undefined) output.results.note(unit, { action: 'failed', reason: reasonOf(failed[0]).text })
+  if (failed[0] !== undefined) output.results.note(unit, { action: 'failed', reason: unitReasonOf(failed[0]).text })
   const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined
-  const notRunning = failed.filter((state) => !keepsOldRun(state))
+  const notRunning = failed.filter((state) => !isRestartRefused(state))
   printStderr(
     context,
-    ...reasonLines(`${unit} runs as before`, failed.filter(keepsOldRun), style),
+    ...reasonLines(`${unit} runs as before`, failed.filter(isRestartRefused), style),
     ...reasonLines(`${unit} failed`, notRunning, style),
     ...reasonLines(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
     ...ended
@@ -127,7 +126,7 @@ function printTimedOut(
   let firstUnreported: string | undefined
   for (const { name, status } of units) {
     const state = primaryState(status)
-    const reason = state === undefined ? 'no machine has it yet' : reasonOf(state).text
+    const reason = state === undefined ? 'no machine has it yet' : unitReasonOf(state).text
     results.note(name, { action: 'failed', reason })
     if (state?.report !== undefined) {
       const goal = verb === 'start' ? 'up' : 'loaded'
@@ -135,7 +134,7 @@ function printTimedOut(
     } else if (state !== undefined && status.unit?.currentState === 'launched') launched.push(state)
     else {
       firstUnreported ??= name
-      errors.push(`timed out waiting for unit ${name} to report state ${targetStates[verb]}`)
+      errors.push(`timed out waiting for unit ${name} to report state ${targetStateOf[verb]}`)
     }
   }
   if (firstUnreported === undefined) return launched
@@ -148,7 +147,11 @@ function printTimedOut(
   return launched
 }
 
-function printOriginalFailures(context: FleetContext, states: readonly FleetUnitState[], timeoutMs = attemptMs): void {
+function printOriginalFailures(
+  context: FleetContext,
+  states: readonly FleetUnitState[],
+  timeoutMs = blockAttemptMs,
+): void {
   if (states.length === 0) return
   const within = `within ${timeoutMs / 1000}s`
   const errors = states.map(
@@ -161,6 +164,9 @@ function printOriginalFailures(context: FleetContext, states: readonly FleetUnit
   )
   for (const state of states) {
     const { name } = state
-    printHint(context, `${name}: ${reasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`)
+    printHint(
+      context,
+      `${name}: ${unitReasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`,
+    )
   }
 }

@@ -3,31 +3,35 @@
 import { exitCodes, isInterruption } from '@cluster/cli'
 import {
   isTemplate,
-  noticeText,
   type SubmitEvent,
   type SubmitOptions,
   type SubmittedUnit,
   type SubmittingVerb,
   submissionErrorText,
+  submissionNoticeText,
   submitUnits,
   suggestArgument,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { describeFailure, printFailure, printHint, printLog, printStderr } from './messages.ts'
-import { printEvents } from './progress.ts'
-import type { Results } from './results.ts'
+import { runWithProgress } from './progress.ts'
+import type { UnitResults } from './results.ts'
 
 /** @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
   context: FleetContext,
-  results: Results,
+  results: UnitResults,
   options: Omit<SubmitOptions, 'files'>,
 ): Promise<readonly SubmittedUnit[] | number> {
   let exitCode: number = exitCodes.failed
-  const submitted = await printEvents(context, submitUnits(context, { ...options, files: context.files }), (event) => {
-    if (event.kind === 'send-failed' && isInterruption(event.error)) exitCode = exitCodes.interrupted
-    return printSubmitEvent(context, results, options.verb, event)
-  })
+  const submitted = await runWithProgress(
+    context,
+    submitUnits(context, { ...options, files: context.files }),
+    (event) => {
+      if (event.kind === 'send-failed' && isInterruption(event.error)) exitCode = exitCodes.interrupted
+      return printSubmitEvent(context, results, options.verb, event)
+    },
+  )
   // The original prints these lines only after it has created the last unit.
   for (const { name, isGlobal, kept } of submitted ?? []) {
     if (kept === undefined) results.line(`Unit ${name} ${isGlobal ? '' : 'inactive'}`)
@@ -43,7 +47,7 @@ const errorPrefixes = {
 
 async function printSubmitEvent(
   context: FleetContext,
-  results: Results,
+  results: UnitResults,
   verb: SubmittingVerb,
   event: SubmitEvent,
 ): Promise<void> {
@@ -54,7 +58,7 @@ async function printSubmitEvent(
       return
     }
     case 'notice': {
-      const text = noticeText(event.notice)
+      const text = submissionNoticeText(event.notice)
       if (event.notice.kind === 'same') return results.line(text)
       const isLogged = ['problem', 'unknown-key', 'cr-lf'].includes(event.notice.kind)
       return isLogged ? printLog(context, 'WARN', text) : printStderr(context, text)

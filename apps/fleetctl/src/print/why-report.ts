@@ -18,7 +18,7 @@ import { renderReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'
 
 /** Replaces the machine IDs in an answer's texts by labels. */
-export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
+export function withLabeledMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
   const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
   return {
@@ -32,7 +32,7 @@ export function labelMachines(answer: WhyAnswer, machines: MachinesById, full: b
 /** Formats the summary, the unit's current states, the machines' verdicts and the remedies. */
 export function renderWhy(answer: WhyAnswer, states: readonly FleetUnitState[], style: TextStyle): string {
   const { machines, paint, full, all, width } = style
-  const { summary, reasons, machineId, remedies, source } = labelMachines(answer, machines, full)
+  const { summary, reasons, machineId, remedies, source } = withLabeledMachines(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
   const isHere = ({ machineId: id, fits }: MachineReason): boolean => fits && id === machineId

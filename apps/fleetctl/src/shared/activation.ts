@@ -4,7 +4,7 @@ import { activateUnits, targetStateOf } from '@cluster/fleet-ops'
 import type { Context } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
 import { unitsCommand } from '../fleet-command.ts'
-import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
+import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { collectResults } from '../print/results.ts'
 import { createStartPrinter } from '../print/start-events.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
@@ -27,11 +27,11 @@ export const activationCommand = (verb: 'load' | 'start', help: Pick<Command<Con
       using results = collectResults(context.io, flags.output)
       const units = await submitAndPrint(context, results, { verb, args, replace: flags.replace })
       if (typeof units === 'number') return units
-      const timeoutMs = timeoutOf(flags.blockAttempts)
+      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
       const print = createStartPrinter(context, { verb, results, labels: createMachineLabels(context), timeoutMs })
       const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateOf[verb]}; fleet keeps trying`
-      return await printEvents(context, activateUnits(context, units, options), print).then(
+      return await runWithProgress(context, activateUnits(context, units, options), print).then(
         (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
         (error: unknown) => printAbortedWait(context, intent, error),
       )

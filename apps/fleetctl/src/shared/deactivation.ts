@@ -5,17 +5,17 @@ import {
   findUnits,
   isActive,
   reasonLines,
-  reasonOf,
   resolveUnits,
   type StopEvent,
   stopUnits,
+  unitReasonOf,
 } from '@cluster/fleet-ops'
 import type { Context, FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { unitsCommand } from '../fleet-command.ts'
 import { describeFailure, printStderr } from '../print/messages.ts'
-import { createMachineLabels, printAbortedWait, printEvents, timeoutOf } from '../print/progress.ts'
-import { collectResults, printNotFound, printReached, type Results } from '../print/results.ts'
+import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { collectResults, printNotFound, printUnitState, type UnitResults } from '../print/results.ts'
 
 type Verb = 'stop' | 'unload'
 
@@ -32,13 +32,13 @@ export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'de
       const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
       using results = collectResults(io, flags.output)
       const exitCode = await printNotFound(context, results, named, known)
-      const timeoutMs = timeoutOf(flags.blockAttempts)
+      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
       const print = createStopPrinter(context, results, verb, timeoutMs)
       const units = names.flatMap((name) => known.get(name) ?? [])
       let intent: string | undefined
       try {
-        const isDone = await printEvents(context, stopUnits(context, units, options), (event) => {
+        const isDone = await runWithProgress(context, stopUnits(context, units, options), (event) => {
           if (event.kind === 'stop-wait-begun')
             intent = `${event.units.join(' ')} is to be ${event.targetState}; fleet keeps trying`
           return print(event)
@@ -51,7 +51,7 @@ export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'de
     },
   })
 
-function createStopPrinter(context: FleetContext, results: Results, verb: Verb, timeoutMs = 0) {
+function createStopPrinter(context: FleetContext, results: UnitResults, verb: Verb, timeoutMs = 0) {
   const past = verb === 'stop' ? 'stopped' : 'unloaded'
   const labels = createMachineLabels(context)
   const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {
@@ -73,7 +73,7 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
           ...(event.targetState && { targetState: event.targetState }),
         })
       case 'reached':
-        return await printReached(results, labels, event)
+        return await printUnitState(results, labels, event)
       case 'triggered':
         return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
       case 'already-stopped':
@@ -89,7 +89,7 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
       case 'stop-failed': {
         const { unit, states } = event
         const cell = await labels.of(states.map(({ machineId }) => machineId))
-        return fail(unit, reasonLines(`${unit} was not ${past}`, states, { cell }), states.map(reasonOf)[0]?.text)
+        return fail(unit, reasonLines(`${unit} was not ${past}`, states, { cell }), states.map(unitReasonOf)[0]?.text)
       }
       case 'machine-lost': {
         const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is lost.`
@@ -102,7 +102,7 @@ function createStopPrinter(context: FleetContext, results: Results, verb: Verb, 
         for (const { name, status } of event.timedOut) {
           const state = status.states.find(isActive)
           const on = state === undefined ? '' : await labels.on([state.machineId])
-          const reason = state === undefined ? 'fleet has not taken it in yet' : reasonOf(state).text
+          const reason = state === undefined ? 'fleet has not taken it in yet' : unitReasonOf(state).text
           const line = `${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`
           fail(name, [line], reason)
         }

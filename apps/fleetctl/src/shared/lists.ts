@@ -26,10 +26,10 @@ import { fleetCommand } from '../fleet-command.ts'
 import { printFailure, printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
 
 /** The cells of a row, by the name of their column in `--fields`. */
-export type Columns<Row> = Readonly<Record<string, (row: Row) => string>>
+export type ListColumns<Row> = Readonly<Record<string, (row: Row) => string>>
 
 /** Builds the heading and the cells of a table. Duplicate fields are kept. */
-export const tableOf = <Row>(columns: Columns<Row>, fields: readonly string[], rows: readonly Row[]) => ({
+export const tableOf = <Row>(columns: ListColumns<Row>, fields: readonly string[], rows: readonly Row[]) => ({
   heading: fields.map((field) => field.toUpperCase()),
   rows: rows.map((row) => fields.map((field) => columns[field]?.(row) ?? '')),
 })
@@ -41,7 +41,7 @@ export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Fla
   run,
   ...declaration
 }: CommandDeclaration<FleetContext, F> & {
-  readonly columns: Columns<never>
+  readonly columns: ListColumns<never>
   readonly printError?: (context: FleetContext, error: unknown) => number
 }): Command<Context> =>
   fleetCommand<F>({

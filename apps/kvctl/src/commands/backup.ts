@@ -6,9 +6,9 @@ import { flagName, stringFlag } from '@cluster/cli'
 import { renderGoLogTime } from '@cluster/go-text'
 import { type Context, exitCode } from '../command.ts'
 import { copyDirectory } from '../copy-directory.ts'
-import { command } from '../define-command.ts'
-import { failed } from '../failure.ts'
-import { fileFailure } from '../file-failure.ts'
+import { kvctlCommand } from '../define-command.ts'
+import { kvctlError } from '../failure.ts'
+import { describeFileError } from '../file-errors.ts'
 
 const walDirFlag = stringFlag({
   placeholder: 'DIR',
@@ -20,7 +20,7 @@ const walDirFlag = stringFlag({
  * Exits with 1 on any failure. A missing directory is reported as etcdctl logs it:
  * tools/vectors/sets/etcdctl-v2/backup.json.
  */
-export const backup = command({
+export const backup = kvctlCommand({
   usage: '--data-dir DIR --backup-dir DIR',
   description: 'The store may be running. Start the copy once with --force-new-cluster.',
   examples: [
@@ -40,16 +40,16 @@ export const backup = command({
     for (const key of ['walDir', 'backupWalDir'] as const) {
       if (flags[key] === '') continue
       const name = flagName(key)
-      throw failed(`--${name} cannot be used: a store keeps its log in the data directory`, `remove --${name}`)
+      throw kvctlError(`--${name} cannot be used: a store keeps its log in the data directory`, `remove --${name}`)
     }
     const [from, to] = [flags.dataDir, flags.backupDir]
     const missing = await stat(from === '' ? '.' : from).then(
       () => undefined,
-      (error: unknown) => fileFailure('open', join(from, 'member/snap'), error),
+      (error: unknown) => describeFileError('open', join(from, 'member/snap'), error),
     )
     if (missing !== undefined) return logFatal(context, missing)
-    if (from === '') throw failed('no data directory given', 'add --data-dir DIR')
-    if (to === '') throw failed('no directory for the copy given', 'add --backup-dir DIR')
+    if (from === '') throw kvctlError('no data directory given', 'add --data-dir DIR')
+    if (to === '') throw kvctlError('no directory for the copy given', 'add --backup-dir DIR')
     await copyDirectory({ from, to })
     return exitCode.done
   },

@@ -3,18 +3,18 @@
 import { renderLines } from '@cluster/cli'
 import { exitCode } from '../command.ts'
 import { checkDirectory, inspectDirectory } from '../data-directory.ts'
-import { command } from '../define-command.ts'
-import { failed } from '../failure.ts'
+import { kvctlCommand } from '../define-command.ts'
+import { kvctlError } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'
 
 /** Exits with 1 if there is damage. A torn tail is only a warning, because the store repairs it at start-up. */
-export const check = command({
+export const check = kvctlCommand({
   usage: 'DIR',
   description: 'Reads everything and changes nothing. Exits with 1 if there is damage.',
   examples: [{ line: 'kvctl check /backup/today', about: 'Is the backup complete?' }],
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
-    const directory = directoryOf(args)
+    const directory = requireDirectory(args)
     const inspection = inspectDirectory(directory)
     const { findings, store } = await checkDirectory(directory, inspection)
     const isDamaged = findings.some(({ severity }) => severity === 'error')
@@ -34,8 +34,8 @@ export const check = command({
 })
 
 /** Returns the single operand, a directory. @throws KvctlError */
-export function directoryOf(args: readonly string[]): string {
+export function requireDirectory(args: readonly string[]): string {
   const [directory, ...others] = args
-  if (directory === undefined || others.length > 0) throw failed('Provide a single data directory')
+  if (directory === undefined || others.length > 0) throw kvctlError('Provide a single data directory')
   return directory
 }

@@ -7,7 +7,7 @@
 import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { describeUnreachable } from '../failure.ts'
 import { openApi, totalDeadline } from '../open-api.ts'
 
@@ -17,7 +17,7 @@ const pauseMs = 10_000
  * Exits with 0 if the cluster is healthy, otherwise with 5. With `--forever`, exits with 0 on an interrupt or a closed
  * pipe.
  */
-export const clusterHealth = command({
+export const clusterHealth = kvctlCommand({
   flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
   argsMax: 0,
   run: async (context, { flags }) =>

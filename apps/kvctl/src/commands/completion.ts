@@ -1,12 +1,12 @@
 /** Completion scripts for three shells, made from the declaration of the commands. */
 import { type CommandLine, completionShells, isCompletionShell, renderCompletion } from '@cluster/cli'
 import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
-import { failed } from '../failure.ts'
+import { kvctlCommand } from '../define-command.ts'
+import { kvctlError } from '../failure.ts'
 
 /** Takes the command line as an argument, because that command line lists this command. */
-export const completionOf = (line: CommandLine<Context>) =>
-  command({
+export const completionCommand = (line: CommandLine<Context>) =>
+  kvctlCommand({
     usage: 'bash|zsh|fish',
     description: 'Completes commands and flags.',
     examples: [{ line: 'source <(kvctl completion bash)', about: 'In this shell' }],
@@ -14,7 +14,7 @@ export const completionOf = (line: CommandLine<Context>) =>
     run: async ({ io }, { args: [shell = ''] }) => {
       if (!isCompletionShell(shell)) {
         const message = shell === '' ? 'no shell given' : `no completion for ${JSON.stringify(shell)}`
-        throw failed(message, `use one of: ${completionShells.join(', ')}`)
+        throw kvctlError(message, `use one of: ${completionShells.join(', ')}`)
       }
       io.stdout.write(await renderCompletion(line, shell))
       return exitCode.done

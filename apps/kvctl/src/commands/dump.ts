@@ -4,18 +4,18 @@ import type { Command, Compare } from '@cluster/kv-store/v2'
 import { type ByteString, textOf } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'
-import { inspectDirectory, readEntry } from '../data-directory.ts'
-import { command } from '../define-command.ts'
+import { decodeLogEntry, inspectDirectory } from '../data-directory.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { reportFormatFlag } from '../flags.ts'
-import { directoryOf } from './check.ts'
+import { requireDirectory } from './check.ts'
 
 /** Prints one line per item, or one JSON object. If there is damage, prints the readable part and exits with 1. */
-export const dump = command({
+export const dump = kvctlCommand({
   usage: 'DIR',
   description: 'Only reads files, so the store may be running. A write in progress looks damaged.',
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
-    const directory = directoryOf(args)
+    const directory = requireDirectory(args)
     const write = flags.output === 'json' ? writeJson : writeText
     const inspection = inspectDirectory(directory)
     write(inspection, (text) => context.io.stdout.write(text))
@@ -44,7 +44,7 @@ function writeText(inspection: LogInspection, write: Write): void {
 
 function entryLine(entry: LogEntry): string {
   const place = `entry ${entry.index} term ${entry.term}`
-  const meaning = readEntry(entry)
+  const meaning = decodeLogEntry(entry)
   switch (meaning.kind) {
     case 'empty':
       return `${place}: begins the term`
@@ -71,7 +71,7 @@ function writeJson({ entries, ...inspection }: LogInspection, write: Write): voi
   let divider = ''
   for (const entry of entries) {
     const { index, term } = entry
-    const meaning = readEntry(entry)
+    const meaning = decodeLogEntry(entry)
     const told =
       meaning.kind === 'command'
         ? { index, term, time: timeOf(meaning.timeMs), command: shown(meaning.command) }

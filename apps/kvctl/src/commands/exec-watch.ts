@@ -3,7 +3,7 @@
 import { type Invocation, untilReaderGone } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { badArgument } from '../failure.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { withApi } from '../open-api.ts'
@@ -11,7 +11,7 @@ import { withApi } from '../open-api.ts'
 const execWatchFlags = { afterIndex: afterIndexFlag, recursive: recursiveFlag }
 
 /** Exits with 0 on an interrupt, which is the normal end, and with 1 if the program cannot be spawned. */
-export const execWatch = command({
+export const execWatch = kvctlCommand({
   usage: 'KEY -- PROGRAM [ARGUMENTS]',
   description:
     'The program gets the change in the variables ETCD_WATCH_ACTION, ETCD_WATCH_KEY, ETCD_WATCH_VALUE and\n' +
@@ -55,7 +55,7 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
 }
 
 /** Splits the operands into key and program: `KEY -- PROGRAM...`, or `PROGRAM... KEY` without `--`. */
-export function splitKeyAndProgram(args: readonly string[]): { key: string; program: readonly string[] } {
+function splitKeyAndProgram(args: readonly string[]): { key: string; program: readonly string[] } {
   const [key, program] = args.includes('--', 1) ? [args[0], args.slice(2)] : [args.at(-1), args.slice(0, -1)]
   if (key === undefined || program.length === 0) throw badArgument('key and command to exec required')
   return { key, program }

@@ -7,10 +7,10 @@ import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { keysOfSnapshot } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
-import { failed, refusalOf } from '../failure.ts'
+import { kvctlError, refusalOf } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
 import { type ImportedKey, keysOfNode, keysOfStore } from '../imported-keys.ts'
 import { requestTimeoutOf, totalDeadline, withApi } from '../open-api.ts'
@@ -34,7 +34,7 @@ type ImportFlags = FlagValues<typeof importFlags>
  * As in etcdctl, errors about a snapshot file go to stdout, with exit code 1:
  * tools/vectors/sets/etcdctl-v2/backup.json.
  */
-export const importKeys = command({
+export const importKeys = kvctlCommand({
   usage: '--from URL | --data-dir DIR [--to DIR]',
   description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',
   examples: [
@@ -49,8 +49,9 @@ export const importKeys = command({
   run: async (context, { flags }) => {
     const [directory, url, to] = [flags.dataDir, flags.from, flags.to]
     const given = [directory, url, flags.snap].filter((text) => text !== '')
-    if (given.length > 1) throw failed('--data-dir, --from and --snap cannot be used together', 'use only one of them')
-    if (to !== '' && directory === '') throw failed('--to needs --data-dir', 'name the data directory of the etcd')
+    if (given.length > 1)
+      throw kvctlError('--data-dir, --from and --snap cannot be used together', 'use only one of them')
+    if (to !== '' && directory === '') throw kvctlError('--to needs --data-dir', 'name the data directory of the etcd')
     if (directory !== '' && to !== '') return await takeOver(context, directory, to)
     if (directory !== '') return await importDirectory(context, flags, directory)
     return url === '' ? await importSnapshot(context, flags) : await importFrom(context, flags, url)

@@ -8,7 +8,7 @@ import { booleanFlag, type CommandGroup, type Flags } from '@cluster/cli'
 import { isV2ApiError, type V2Member } from '@cluster/kv-client'
 import { type AdminDeclaration, adminCommand } from '../admin-command.ts'
 import type { Context } from '../command.ts'
-import { describeFailure, failed, refusalOf } from '../failure.ts'
+import { describeFailure, kvctlError, refusalOf } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
 /** As in etcdctl, 404, 409, 410 and 5xx show the server's message, and any other status only its number. */
@@ -18,7 +18,7 @@ const memberCommand = <F extends Flags>(name: string, summary: string, { run, ..
     run: (...given) =>
       run(...given).catch((error: unknown) => {
         const { status = 500 } = refusalOf(error) ?? {}
-        throw [404, 409, 410].includes(status) || status >= 500 ? error : failed(`unexpected status code ${status}`)
+        throw [404, 409, 410].includes(status) || status >= 500 ? error : kvctlError(`unexpected status code ${status}`)
       }),
   })
 
@@ -27,7 +27,7 @@ const list = memberCommand('list', 'List the members', {
     const options = deadline()
     const all = await members.list(options)
     const leader = await members.leader(options).catch((error: unknown) => {
-      throw isV2ApiError(error) ? failed(`Failed to get leader:  ${describeFailure(error)}`) : error
+      throw isV2ApiError(error) ? kvctlError(`Failed to get leader:  ${describeFailure(error)}`) : error
     })
     return all.map((member) => describeMember(member, leader))
   },
@@ -45,7 +45,7 @@ const add = memberCommand('add', 'Add a member', {
   operandsMessage: 'Provide a name and a single member peerURL',
   run: async ({ members, deadline, context }, [name = '', url = '']) => {
     const wrong = checkPeerUrl(url)
-    if (wrong !== undefined) throw failed(wrong)
+    if (wrong !== undefined) throw kvctlError(wrong)
     const options = deadline()
     const added = await members.add([url], options)
     context.io.stdout.write(`Added member named ${name} with ID ${added.id} to cluster\n\n`)
@@ -66,10 +66,10 @@ const remove = memberCommand('remove', 'Remove a member', {
     const all = await members.list(options)
     for (const named of all.filter(({ name }) => name === id)) context.io.stderr.write(nameHint(named))
     if (!all.some((member) => member.id === id))
-      throw failed(`Couldn't find a member in the cluster with an ID of ${id}.`)
+      throw kvctlError(`Couldn't find a member in the cluster with an ID of ${id}.`)
     await members.remove(id, { ...options, isForced: flags.force }).catch((error: unknown) => {
       if (!isV2ApiError(error)) throw error
-      throw failed(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
+      throw kvctlError(`Received an error trying to remove member ${id}: ${describeFailure(error)}`)
     })
     return [`Removed member ${id} from cluster`]
   },

@@ -7,10 +7,10 @@ import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
 import { defaultNetworkPrefix } from '@cluster/subnet'
 import { type Context, exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { parseLenientEndpoint } from '../endpoints.ts'
-import { badArgument, failed } from '../failure.ts'
-import { type Credentials, credentialsOf, requestTimeoutOf, tlsOf } from '../open-api.ts'
+import { badArgument, kvctlError } from '../failure.ts'
+import { type Credentials, readClientTls, readCredentials, requestTimeoutOf } from '../open-api.ts'
 
 const migrateFlags = {
   switch: booleanFlag({ help: 'Copy for the last time, and hold all units where they are' }),
@@ -31,7 +31,7 @@ const migrateFlags = {
 }
 
 /** Each run performs one step. Its last line says what to do next. */
-export const migrate = command({
+export const migrate = kvctlCommand({
   usage: '[--switch | --finish] FROM TO',
   description:
     'Copies the state of fleet and flannel and compares it; may be repeated. With --switch it copies for the last\n' +
@@ -53,12 +53,12 @@ export const migrate = command({
     if (from === undefined || to === undefined) throw badArgument('two stores required: kvctl migrate FROM TO')
     if (from === to) throw badArgument('FROM and TO are the same store')
     if (flags.switch && flags.finish) throw badArgument('--switch and --finish are two steps: use one')
-    const credentials = await credentialsOf(context)
+    const credentials = await readCredentials(context)
     const other = contextOfTarget(context, flags)
     const hasOtherUser = other.globals.username !== context.globals.username
-    const otherCredentials = hasOtherUser ? await credentialsOf(other) : credentials
-    await using source = connect(context, from, { tls: await tlsOf(context), ...credentials })
-    await using target = connect(context, to, { tls: await tlsOf(other), ...otherCredentials })
+    const otherCredentials = hasOtherUser ? await readCredentials(other) : credentials
+    await using source = connect(context, from, { tls: await readClientTls(context), ...credentials })
+    await using target = connect(context, to, { tls: await readClientTls(other), ...otherCredentials })
     const migration: Migration = {
       from: source,
       to: target,
@@ -95,7 +95,7 @@ async function finish(
 ): Promise<number> {
   const finished = await finishMigration(migration, isComplete, signal)
   if (finished.kind === 'waits') {
-    throw failed(
+    throw kvctlError(
       `not in the new store yet: ${finished.missing.join(', ')}`,
       `switch fleetd there; if these machines are lost: kvctl migrate --finish --without-missing ${stores}`,
     )

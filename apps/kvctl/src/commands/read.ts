@@ -2,8 +2,8 @@
 
 import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'
-import { command } from '../define-command.ts'
-import { failed } from '../failure.ts'
+import { kvctlCommand } from '../define-command.ts'
+import { kvctlError } from '../failure.ts'
 import { keyCommand } from '../key-command.ts'
 import { totalDeadline, withApi } from '../open-api.ts'
 
@@ -16,13 +16,13 @@ export const get = keyCommand({
   flags: { sort: sortFlag, quorum: quorumFlag },
   send: async (keys, { key, flags, signal }) => {
     const event = await keys.get(key, { isSorted: flags.sort, isQuorum: flags.quorum, signal })
-    if (event.node.isDirectory) throw failed(`${event.node.key}: is a directory`)
+    if (event.node.isDirectory) throw kvctlError(`${event.node.key}: is a directory`)
     return event
   },
 })
 
 /** Prints a directory's keys depth first, or the name of a single key. Ignores `--output`. */
-export const ls = command({
+export const ls = kvctlCommand({
   usage: '[KEY]',
   examples: [{ line: 'kvctl ls --recursive /', about: 'All keys' }],
   flags: {

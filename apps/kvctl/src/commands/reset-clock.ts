@@ -1,9 +1,9 @@
 /** `reset-clock`: corrects the time of a kvd cluster. etcd has no such request. */
 
 import { withPlainFailures } from '../admin-command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 
-export const resetClock = command({
+export const resetClock = kvctlCommand({
   description: 'Uses the clocks of a majority of the members, so set those first. Every key keeps its remaining TTL.',
   argsMax: 0,
   run: (context) =>

@@ -8,7 +8,7 @@ import { booleanFlag, type CommandGroup, type FlagValues, stringFlag } from '@cl
 import { canonicalKey, type V2Permissions } from '@cluster/kv-client'
 import { adminCommand, resourceExists } from '../admin-command.ts'
 import type { Context } from '../command.ts'
-import { failed, refusalOf } from '../failure.ts'
+import { kvctlError, refusalOf } from '../failure.ts'
 
 const permissionFlags = {
   path: stringFlag({ placeholder: 'KEY', help: 'A key, or all keys with a prefix: /app/*' }),
@@ -33,10 +33,10 @@ const changePermissions = (change: 'grant' | 'revoke', summary: string) =>
   })
 
 function permissionsOf({ path, read, write, readwrite: both }: FlagValues<typeof permissionFlags>): V2Permissions {
-  if (path === '') throw failed('No path specified; please use `-path`')
-  if (canonicalKey(path) !== path) throw failed(`Not canonical path; please use \`-path=${canonicalKey(path)}\``)
+  if (path === '') throw kvctlError('No path specified; please use `-path`')
+  if (canonicalKey(path) !== path) throw kvctlError(`Not canonical path; please use \`-path=${canonicalKey(path)}\``)
   if ([read, write, both].filter(Boolean).length !== 1) {
-    throw failed('Please specify exactly one of -read, -write or -readwrite')
+    throw kvctlError('Please specify exactly one of -read, -write or -readwrite')
   }
   return { read: read || both ? [path] : [], write: write || both ? [path] : [] }
 }
@@ -47,7 +47,7 @@ export const role: CommandGroup<Context> = {
     adminCommand('add', 'Add a role', {
       ...takesName,
       run: async ({ auth, deadline }, [name = '']) => {
-        if (await resourceExists(auth.role(name, deadline()))) throw failed(`Role ${name} already exists`)
+        if (await resourceExists(auth.role(name, deadline()))) throw kvctlError(`Role ${name} already exists`)
         await auth.addRole(name, deadline())
         return [`Role ${name} created`]
       },
@@ -65,7 +65,7 @@ export const role: CommandGroup<Context> = {
         auth.roles(deadline()).catch((error: unknown) => {
           // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
           const refusal = refusalOf(error)
-          throw refusal === undefined ? error : failed(`unexpected status code ${refusal.status}`)
+          throw refusal === undefined ? error : kvctlError(`unexpected status code ${refusal.status}`)
         }),
     }),
     adminCommand('remove', 'Remove a role', {

@@ -7,7 +7,7 @@
 import { type CommandGroup, repeatedFlag } from '@cluster/cli'
 import { adminCommand, resourceExists } from '../admin-command.ts'
 import type { Context } from '../command.ts'
-import { failed } from '../failure.ts'
+import { kvctlError } from '../failure.ts'
 import { splitCredentials } from '../open-api.ts'
 
 const takesName = { usage: 'NAME', operandsMessage: 'Please provide a username' }
@@ -17,7 +17,7 @@ const changeRoles = (name: string, summary: string, change: 'grantRoles' | 'revo
     ...takesName,
     flags: { roles: repeatedFlag({ placeholder: 'ROLE', help: 'Role (repeatable)' }) },
     validate: ({ roles }) => {
-      if (roles.length === 0) throw failed('No roles specified; please use `-roles`')
+      if (roles.length === 0) throw kvctlError('No roles specified; please use `-roles`')
     },
     run: ({ auth, deadline }, [user = ''], { roles }) =>
       auth[change](user, roles, deadline()).then(() => [`User ${user} updated`]),
@@ -32,7 +32,7 @@ export const user: CommandGroup<Context> = {
       run: async ({ auth, deadline, context }, [word = '']) => {
         const [name = ''] = word.split(':', 1)
         // Check first, so that the user is not prompted for a password in vain.
-        if (await resourceExists(auth.user(name, deadline()))) throw failed(`User ${name} already exists`)
+        if (await resourceExists(auth.user(name, deadline()))) throw kvctlError(`User ${name} already exists`)
         const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
         await auth.addUser(name, password, deadline())
         return [`User ${name} created`]

@@ -3,14 +3,14 @@
 import { booleanFlag, untilReaderGone } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import { exitCode } from '../command.ts'
-import { command } from '../define-command.ts'
+import { kvctlCommand } from '../define-command.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { requireKey } from '../key-command.ts'
 import { withApi } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
 /** Exits with 0 on an interrupt, which is the normal end. Changes of directories are not printed. */
-export const watch = command({
+export const watch = kvctlCommand({
   usage: 'KEY',
   examples: [{ line: 'kvctl watch --forever --recursive /services', about: 'All changes below a key' }],
   flags: {

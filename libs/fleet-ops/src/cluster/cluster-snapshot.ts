@@ -25,7 +25,7 @@ export const createSnapshot = (
 ): ClusterSnapshot => ({
   units: new Map(units.map((unit) => [unit.name, unit])),
   states,
-  state: { machines: machines.map(plannedMachine), units: plannedUnits(units) },
+  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units) },
 })
 
 const plannedMachine = ({ id, metadata, cordon }: ListedMachine): Machine => ({
@@ -42,7 +42,7 @@ export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): Cluste
 })
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export const plannedUnits = (units: readonly FleetUnit[]): readonly Unit[] =>
+export const toSchedulerUnits = (units: readonly FleetUnit[]): readonly Unit[] =>
   withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
 
 const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitRules): Unit => {

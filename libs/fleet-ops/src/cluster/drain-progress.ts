@@ -13,7 +13,10 @@ export type DrainProgress = {
 }
 
 /** Names of the units that are assigned to any of these machines. */
-export const unitsOn = ({ units }: Pick<ClusterSnapshot, 'units'>, machines: ReadonlySet<string>): readonly string[] =>
+export const unitsAssignedTo = (
+  { units }: Pick<ClusterSnapshot, 'units'>,
+  machines: ReadonlySet<string>,
+): readonly string[] =>
   [...units.values()].flatMap(({ name, machineId }) =>
     machineId !== undefined && machines.has(machineId) ? [name] : [],
   )
@@ -29,7 +32,7 @@ export function drainProgress(
   before: Iterable<string>,
 ): DrainProgress {
   const { units, states } = snapshot
-  const here = unitsOn(snapshot, machines)
+  const here = unitsAssignedTo(snapshot, machines)
   const moving = here.length === 0 ? new Set<string>() : unitsThatMove(snapshot, machines)
   const stopping = states.flatMap(({ name, machineId }) => {
     const place = units.get(name)?.machineId
@@ -50,10 +53,9 @@ export function drainProgress(
 
 /** The units that the engine would unschedule if these machines were drained in addition to those that already are. */
 function unitsThatMove({ state }: ClusterSnapshot, machines: ReadonlySet<string>): ReadonlySet<string> {
-  const drained = state.machines.map((machine) => ({
-    ...machine,
-    isDrained: machine.isDrained || machines.has(machine.id),
-  }))
+  const drained = state.machines.map((machine) =>
+    machines.has(machine.id) ? { ...machine, isDrained: true } : machine,
+  )
   const { tasks } = planCluster(withoutDrained({ ...state, machines: drained }))
   return new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unschedule' ? [unit] : [])))
 }

@@ -5,7 +5,7 @@ import type { OpsContext } from '../context.ts'
 import { type Consequences, consequencesOf } from '../explain/consequences.ts'
 import { poll } from '../wait/poll.ts'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
-import { type DrainProgress, drainProgress, unitsOn } from './drain-progress.ts'
+import { type DrainProgress, drainProgress, unitsAssignedTo } from './drain-progress.ts'
 import { readSnapshot } from './read-snapshot.ts'
 
 export type DrainEvent =
@@ -42,7 +42,7 @@ export async function* drain(
     yield { kind: 'cordoned', machineId }
   }
   const machines = new Set(machineIds)
-  const unitsBefore = unitsOn(before, machines)
+  const unitsBefore = unitsAssignedTo(before, machines)
   const read = async (): Promise<DrainResult> => {
     const now = await readSnapshot(fleet, signal)
     const progress = drainProgress(now, machines, unitsBefore)

@@ -9,7 +9,7 @@ import { findMachine } from './find-machine.ts'
 import { machinesById } from './machine-label.ts'
 
 /** `message` is the original fleetctl's text; `more` is an additional hint. */
-export type TargetError = { readonly message: string; readonly more?: string | undefined }
+export type MachineTargetError = { readonly message: string; readonly more?: string | undefined }
 
 export type MachineTarget = {
   readonly machineName: string
@@ -22,7 +22,7 @@ export type MachineTarget = {
 export async function resolveMachineTarget(
   { fleet, signal }: OpsContext,
   { machineName, unitName, either }: MachineTarget,
-): Promise<Result<FleetMachine, TargetError>> {
+): Promise<Result<FleetMachine, MachineTargetError>> {
   const refuse = (message: string, more?: string) => err({ message, more })
   if (machineName !== '' && unitName !== '')
     return refuse('Both machine and unit flags provided, please specify only one.')

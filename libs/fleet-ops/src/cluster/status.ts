@@ -12,7 +12,7 @@ import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 import { groupReasons } from '../explain/machine-reasons.ts'
 import { pluralize } from '../text.ts'
-import { reasonOf } from '../wait/unit-status.ts'
+import { unitReasonOf } from '../wait/unit-status.ts'
 import { isGlobal } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
@@ -137,7 +137,7 @@ function classifyUnits(units: readonly FleetUnit[], states: readonly FleetUnitSt
     ({ name, activeState, report: { reason } = {} }) =>
       wantedNames.has(name) && (activeState === 'failed' || (reason !== undefined && reason.kind !== 'condition')),
   )
-  const isHeld = (state: FleetUnitState): boolean => delayReasons.includes(reasonOf(state).kind)
+  const isHeld = (state: FleetUnitState): boolean => delayReasons.includes(unitReasonOf(state).kind)
   const [held, failed] = [unhealthy.filter(isHeld), unhealthy.filter((state) => !isHeld(state))]
   const countUnits = (matches: (state: FleetUnitState) => boolean): number =>
     new Set(states.filter(matches).map(({ name }) => name)).size
@@ -184,7 +184,7 @@ const cordonProblem = ({ id, cordon }: FleetMachine): readonly ClusterProblem[] 
 
 function stateProblem(kind: 'failed' | 'waiting', state: FleetUnitState): ClusterProblem {
   const { name, machineId } = state
-  const message = `${name}${kind === 'failed' ? ' failed' : ''} on ${machineId}: ${reasonOf(state).text}`
+  const message = `${name}${kind === 'failed' ? ' failed' : ''} on ${machineId}: ${unitReasonOf(state).text}`
   return { kind, about: name, message, next: `fleetctl status ${name}` }
 }
 

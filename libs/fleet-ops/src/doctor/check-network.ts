@@ -20,14 +20,12 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
 const urlsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
+const hostAndPort = /([^\s",/]*):(\d+)(?=[\s",/]|$)/g
+
 /** Checks that no other program listens on a port that fleetd needs. */
 async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
   const wanted = ['listen', 'store_listen', 'peer_address', 'join_listen'].flatMap((key) =>
-    [...setting(key).matchAll(/([^\s",/]*):(\d+)(?=[\s",/]|$)/g)].map(([, host = '', port = '']) => ({
-      key,
-      host,
-      port,
-    })),
+    Array.from(setting(key).matchAll(hostAndPort), ([, host = '', port = '']) => ({ key, host, port })),
   )
   const [sockets, fleetd] = await Promise.all([
     run('ss', '--no-header', '--listening', '--tcp', '--numeric', '--processes'),

@@ -12,8 +12,8 @@ import {
   plannerAfter,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { sourcesIn, type UnitSource } from '../files/unit-source.ts'
-import { groupReasons, type ReasonGroup, reasonsOf } from './machine-reasons.ts'
+import { createSourceLookup, type UnitSource } from '../files/unit-source.ts'
+import { groupReasons, machineReasonsOf, type ReasonGroup } from './machine-reasons.ts'
 
 /** A unit that no machine could run, with the reasons. */
 export type UnplacedUnit = {
@@ -125,11 +125,11 @@ function explained(
   snapshot: ClusterSnapshot,
   given: ReadonlyMap<string, UnitSource>,
 ): readonly UnplacedUnit[] {
-  const sources = sourcesIn(snapshot, given)
+  const sources = createSourceLookup(snapshot, given)
   return units.map((unit, index) => {
     if (index >= explainedMax) return { unit, lines: [], reasons: [] }
     const explanation = explain(after, unit)
-    return { unit, lines: explanation.summary.slice(1), reasons: groupReasons(reasonsOf(explanation, sources)) }
+    return { unit, lines: explanation.summary.slice(1), reasons: groupReasons(machineReasonsOf(explanation, sources)) }
   })
 }
 

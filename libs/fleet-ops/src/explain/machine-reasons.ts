@@ -2,7 +2,7 @@
 
 import type { MachineVerdict } from '@cluster/fleet-api/browser'
 import { type Explanation, verdictText } from '@cluster/scheduler'
-import { createFileLines, type FileLine, type Sources } from '../files/unit-source.ts'
+import { createLineLookup, type FileLine, type SourceLookup } from '../files/unit-source.ts'
 
 /** The scheduler's verdict on running a unit on one machine. */
 export type MachineReason = Omit<MachineVerdict, 'verdict'> & {
@@ -18,8 +18,8 @@ export type ReasonGroup = {
 }
 
 /** Converts the verdicts of an explanation, and adds the deciding line to each. */
-export function reasonsOf({ unit, machines }: Explanation, sources: Sources): readonly MachineReason[] {
-  const lineOf = createFileLines(sources)
+export function machineReasonsOf({ unit, machines }: Explanation, sources: SourceLookup): readonly MachineReason[] {
+  const lineOf = createLineLookup(sources)
   return machines.map(({ machine, verdict }) => ({
     machineId: machine,
     fits: verdict.kind === 'fits',

@@ -3,7 +3,7 @@
 import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
 import { fileLineText, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
-import { reasonOf } from '../wait/unit-status.ts'
+import { unitReasonOf } from '../wait/unit-status.ts'
 import { groupBy } from './machine-reasons.ts'
 
 type ReasonStyle = {
@@ -19,7 +19,7 @@ type ReasonStyle = {
  * @param what the start of each heading: `web.service failed`
  */
 export function reasonLines(what: string, states: readonly FleetUnitState[], style: ReasonStyle): readonly string[] {
-  const reported = states.map((state) => ({ machineId: state.machineId, reason: reasonOf(state) }))
+  const reported = states.map((state) => ({ machineId: state.machineId, reason: unitReasonOf(state) }))
   const groups = groupBy(reported, ({ reason }) => JSON.stringify([reason.text, reason.line, reason.hint]))
   return groups.flatMap(([{ machineId, reason }, ...others]) => {
     const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'more machine')}`

@@ -12,7 +12,7 @@ import {
   type Planner,
 } from '@cluster/scheduler'
 import { match } from 'ts-pattern'
-import { type ClusterSnapshot, plannedUnits } from '../cluster/cluster-snapshot.ts'
+import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { sourceOf, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
@@ -152,7 +152,7 @@ function unitChanges(
     snapshot.state.units.map(({ name, requirements }) => [name, requirements.machineOf.join()]),
   )
   const isPut = new Set(put.map(({ name }) => name))
-  const changed = plannedUnits([...after.values()]).filter(
+  const changed = toSchedulerUnits([...after.values()]).filter(
     ({ name, requirements }) => isPut.has(name) || requirements.machineOf.join() !== peersBefore.get(name),
   )
   return [
@@ -194,7 +194,7 @@ export const whatIfErrorLines = (why: WhatIfError, near: (unit: string) => reado
     .exhaustive()
 
 /** Formats the question: `What if 1a000000... is lost?` @param nameOf returns the label of a machine */
-export function questionText(
+export function renderWhatIfQuestion(
   question: WhatIfQuestion,
   nameOf: (machineId: string) => string,
   machineCount: number,

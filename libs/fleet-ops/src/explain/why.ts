@@ -15,10 +15,10 @@ import {
   remedyText,
 } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import { type ClusterSnapshot, plannedUnits, stateForOriginalFleet } from '../cluster/cluster-snapshot.ts'
-import { createFileLines, sourcesIn, type UnitSource } from '../files/unit-source.ts'
+import { type ClusterSnapshot, stateForOriginalFleet, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { createLineLookup, createSourceLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
-import { type MachineReason, reasonsOf } from './machine-reasons.ts'
+import { type MachineReason, machineReasonsOf } from './machine-reasons.ts'
 
 /** A change that makes the unit schedulable, as verified by simulation. */
 export type TestedRemedy = {
@@ -53,16 +53,23 @@ export function explainStoredUnit(
   source: UnitSource,
 ): WhyAnswer {
   const { name } = unit
-  const sources = sourcesIn(snapshot, new Map([[name, source]]))
+  const sources = createSourceLookup(snapshot, new Map([[name, source]]))
   if (told === 'unsupported') {
     const state = stateForOriginalFleet(snapshot)
     const here = explain(state, name, { policy: fleetPolicy })
     const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
     const { machineId } = unit
-    return { ...answerOf(here), machineId, isSubmitted: true, reasons: reasonsOf(here, sources), source, remedies }
+    return {
+      ...answerOf(here),
+      machineId,
+      isSubmitted: true,
+      reasons: machineReasonsOf(here, sources),
+      source,
+      remedies,
+    }
   }
   const { machines, ...words } = told
-  const lineOf = createFileLines(sources)
+  const lineOf = createLineLookup(sources)
   const reasons = machines.map(({ verdict, ...reason }) => ({ ...reason, line: verdict && lineOf(name, verdict) }))
   const remedies = told.situation === 'waiting' ? testedRemedies(createPlanner(snapshot.state), name) : undefined
   return { ...words, isSubmitted: true, reasons, source, remedies }
@@ -75,7 +82,7 @@ export function explainIfStarted(
   snapshot: ClusterSnapshot,
   source: UnitSource,
 ): WhyAnswer {
-  const units = plannedUnits([...snapshot.units.values(), { name, options, targetState: 'launched' }])
+  const units = toSchedulerUnits([...snapshot.units.values(), { name, options, targetState: 'launched' }])
   const planner = createPlanner({ ...snapshot.state, units })
   const explanation = explain(planner, name)
   const head = `${name} is not in the cluster; ${ifStarted(explanation)}`
@@ -85,7 +92,7 @@ export function explainIfStarted(
     lines: [head, ...lines.slice(1)],
     summary: [head, ...summary.slice(1)],
     isSubmitted: false,
-    reasons: reasonsOf(explanation, sourcesIn(snapshot, new Map([[name, source]]))),
+    reasons: machineReasonsOf(explanation, createSourceLookup(snapshot, new Map([[name, source]]))),
     source,
     remedies: testedRemedies(planner, name),
   }

@@ -43,10 +43,13 @@ export function sourceOf(
 export const storedSource = ({ name, options }: Content): UnitSource => ({ file: name, text: renderOptions(options) })
 
 /** Looks up the source of a unit; `undefined` for an unknown unit. */
-export type Sources = (unit: string) => UnitSource | undefined
+export type SourceLookup = (unit: string) => UnitSource | undefined
 
 /** Creates a lookup that prefers the `given` sources, and falls back to the stored texts. */
-export function sourcesIn({ units }: Pick<ClusterSnapshot, 'units'>, given: ReadonlyMap<string, UnitSource>): Sources {
+export function createSourceLookup(
+  { units }: Pick<ClusterSnapshot, 'units'>,
+  given: ReadonlyMap<string, UnitSource>,
+): SourceLookup {
   const known = new Map(given)
   return (name) => {
     const unit = units.get(name)
@@ -57,7 +60,7 @@ export function sourcesIn({ units }: Pick<ClusterSnapshot, 'units'>, given: Read
 }
 
 /** Creates a lookup of the line that caused a verdict. For a conflict, the line may be in the other unit. */
-export function createFileLines(sources: Sources): (unit: string, verdict: Verdict) => FileLine | undefined {
+export function createLineLookup(sources: SourceLookup): (unit: string, verdict: Verdict) => FileLine | undefined {
   const lineOf = createRuleLines((name) => sources(name)?.text)
   return (unit, verdict) => {
     const found = lineOf(unit, verdict)

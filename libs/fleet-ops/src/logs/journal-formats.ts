@@ -19,7 +19,10 @@ export const logHostOf = (id: string, machines: readonly FleetMachine[]): LogHos
 })
 
 /** journalctl's default format, `short`. */
-export function formatShort({ timeMs, message, program = 'unknown', pid }: UnitLogLine, { host }: LogHost): string {
+export function formatJournalShort(
+  { timeMs, message, program = 'unknown', pid }: UnitLogLine,
+  { host }: LogHost,
+): string {
   const time = new Date(timeMs)
   const two = (value: number): string => String(value).padStart(2, '0')
   const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')
@@ -41,7 +44,7 @@ const formatJson = ({ timeMs, message, unit, pid, priority, program }: UnitLogLi
 
 /** The supported formats, by their name in `journalctl --output`. */
 export const journalFormats: ReadonlyMap<string, (entry: UnitLogLine, machine: LogHost) => string> = new Map([
-  ['short', formatShort],
+  ['short', formatJournalShort],
   ['cat', ({ message }: UnitLogLine) => shown(message)],
   ['json', formatJson],
 ])

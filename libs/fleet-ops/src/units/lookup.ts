@@ -156,7 +156,7 @@ export async function findUnitsToDestroy(
 /**
  * IDs of the machines that publish a state for the unit. Unless the unit is global, only its assigned machine counts.
  */
-export async function machinesOf(
+export async function machinesWithUnit(
   fleet: FleetClient,
   { name, options, machineId }: FleetUnit,
   signal?: AbortSignal,

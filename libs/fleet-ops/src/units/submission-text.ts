@@ -10,7 +10,7 @@ import { fileLineText } from '../files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
 
 /** Formats a notice as one line. */
-export const noticeText = (notice: SubmissionNotice): string =>
+export const submissionNoticeText = (notice: SubmissionNotice): string =>
   match(notice)
     .with({ kind: 'problem' }, ({ unit, problem: { message, remedy, place } }) => {
       const at = place === undefined ? '' : `${place.path}:${place.line}: `

@@ -18,7 +18,6 @@ import {
   type UnitProblem,
   unrecognizedFleetKeys,
 } from '@cluster/unit-file'
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import {
   candidatePaths,
   type FoundDropIn,
@@ -46,16 +45,11 @@ export type SubmissionInput = {
 
 export type SubmissionStep =
   /** The unit's text must be sent. */
-  | {
-      readonly kind: 'create' | 'replace'
-      readonly unit: string
-      readonly options: readonly UnitOption[]
-      readonly isGlobal: boolean
-    }
+  | { readonly kind: 'create' | 'replace'; readonly unit: string; readonly options: readonly UnitOption[] }
   /** The stored text stays. `isRefused`: it should have been replaced, but the unit's target state forbids that. */
   | { readonly kind: 'keep'; readonly unit: FleetUnit; readonly isRefused?: true | undefined }
 
-/** A warning or remark that does not stop the submission. `noticeText` formats it. */
+/** A warning or remark that does not stop the submission. `submissionNoticeText` formats it. */
 export type SubmissionNotice =
   | { readonly kind: 'problem'; readonly unit: string; readonly problem: UnitProblem }
   | { readonly kind: 'unknown-key'; readonly unit: string; readonly key: string }
@@ -179,7 +173,7 @@ function planCreate(
     return err({ kind: 'template-does-not-run', unit: name })
   }
   // Send an empty unit anyway, so that scripts get fleetd's original error message.
-  if (!checked.ok) return ok({ kind, unit: name, options: [], isGlobal: false })
+  if (!checked.ok) return ok({ kind, unit: name, options: [] })
   const { options, warnings } = checked.value
   if (texts.some(({ text }) => typeof text === 'string' && text.includes('\r\n')))
     notices.push({ kind: 'cr-lf', unit: name })
@@ -188,7 +182,7 @@ function planCreate(
     if (problem.kind !== 'unknown-key') notices.push({ kind: 'problem', unit: name, problem })
   }
   if (dropIns.length > 0) notices.push({ kind: 'with-drop-ins', unit: name, paths: dropIns })
-  return ok({ kind, unit: name, options, isGlobal: isGlobal(name, options) })
+  return ok({ kind, unit: name, options })
 }
 
 const isBlank = ({ text }: UnitFileText): boolean =>

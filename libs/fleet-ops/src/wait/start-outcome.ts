@@ -4,7 +4,7 @@
  */
 import { type FleetUnitState, hasTakenOrder, type UnitReason } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
-import { isUnchanged, isUp, staleStateMs } from './unit-status.ts'
+import { isSameState, isUp, staleStateMs } from './unit-status.ts'
 
 export type StartOutcome =
   /** The unit is active: a service runs, a socket listens, a timer waits. After a load: systemd has loaded it. */
@@ -49,7 +49,7 @@ export function createStartChecker(expected: ExpectedStart): StartChecker {
     if (expectedHash !== undefined && state.hash !== expectedHash) return undefined
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }
-      return elapsedMs < staleStateMs && isUnchanged(before, state) ? undefined : { kind: 'failed' }
+      return elapsedMs < staleStateMs && isSameState(before, state) ? undefined : { kind: 'failed' }
     }
     // An agent takes no order for a unit that it cannot load.
     if (order !== undefined && !hasTakenOrder(report, order))
@@ -75,7 +75,7 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
 }
 
 /** Whether systemd refused to restart the unit, for example because its new text is invalid, and the old run continues. */
-export function keepsOldRun(state: FleetUnitState): boolean {
+export function isRestartRefused(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
   return (
     isUp(state) && reason !== undefined && job !== undefined && !['running', 'done', 'skipped'].includes(job.result)

@@ -1,6 +1,6 @@
 /** The outcome of a stop or unload, from the published states. Source: docs/rules/fleet.md §10.3, trap 23. Pure. */
 import { type FleetUnitState, hasTakenOrder, type UnitReason } from '@cluster/fleet-api/browser'
-import { hasReached, isActive, isUnchanged, staleStateMs, type UnitStatus } from './unit-status.ts'
+import { hasReachedState, isActive, isSameState, staleStateMs, type UnitStatus } from './unit-status.ts'
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
@@ -33,7 +33,7 @@ export function checkStop(
   const ends = states.map((state) => {
     const own = before.find(({ machineId }) => machineId === state.machineId)
     const isFromBefore =
-      order === undefined ? elapsedMs < staleStateMs && isUnchanged(own, state) : !hasTakenOrder(state.report, order)
+      order === undefined ? elapsedMs < staleStateMs && isSameState(own, state) : !hasTakenOrder(state.report, order)
     // A socket with a waiting client may have restarted the unit between two polls.
     const isAgain = own !== undefined && own.report?.invocation !== state.report?.invocation
     return isAgain && isActive(state) && hasDoneStop(state)
@@ -48,7 +48,7 @@ export function checkStop(
     return targetState === 'loaded' || states.length === 0 ? { kind: 'stopped' } : undefined
   }
   const isNowhere = unit.currentState === 'inactive' && unit.machineId === undefined
-  return isNowhere || hasReached(targetState, status) ? { kind: 'stopped' } : undefined
+  return isNowhere || hasReachedState(targetState, status) ? { kind: 'stopped' } : undefined
 }
 
 const startedAgain: UnitReason = { kind: 'started-again', text: 'it has ended, and something has started it again' }

@@ -21,7 +21,7 @@ export const isUp = ({ activeState }: Pick<FleetUnitState, 'activeState'>): bool
   activeState === 'active' || activeState === 'reloading'
 
 /** The reason that the agent reported, or one derived from systemd's states. */
-export function reasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {
+export function unitReasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {
   if (report?.reason !== undefined) return report.reason
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
@@ -33,7 +33,7 @@ export function reasonOf({ loadState, activeState, subState, report }: FleetUnit
  * Whether fleet reports the unit in a state. With `hash`, its machine must also have that text: right after a
  * replacement, the state of the old text may still be published.
  */
-export function hasReached(state: string, { unit, states }: UnitStatus, hash?: string): boolean {
+export function hasReachedState(state: string, { unit, states }: UnitStatus, hash?: string): boolean {
   if (unit === undefined || unit.currentState !== state) return false
   if (hash === undefined || state === 'inactive') return true
   return states.some((published) => published.machineId === unit.machineId && published.hash === hash)
@@ -43,7 +43,7 @@ export function hasReached(state: string, { unit, states }: UnitStatus, hash?: s
 export const staleStateMs = 2000
 
 /** Whether a machine reports the same activity, invocation, job and reason as before. */
-export const isUnchanged = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>
+export const isSameState = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>
   before?.activeState === activeState &&
   before.report?.invocation === report?.invocation &&
   before.report?.job?.kind === report?.job?.kind &&

@@ -34,8 +34,5 @@ export async function* waitForRemoval(
       return { isDone: leftovers.has(name) }
     },
   })
-  return names.flatMap((name) => {
-    const states = leftovers.get(name)
-    return states === undefined ? [] : [{ name, states }]
-  })
+  return names.filter((name) => leftovers.has(name)).map((name) => ({ name, states: leftovers.get(name) ?? [] }))
 }

@@ -9,7 +9,7 @@ import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
 import { isUnschedulable, type PendingUnit, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
 import { createStartChecker, type StartChecker, type StartOutcome } from './start-outcome.ts'
-import { hasReached, type UnitStatus } from './unit-status.ts'
+import { hasReachedState, type UnitStatus } from './unit-status.ts'
 
 /** A unit whose start has been requested. */
 export type StartingUnit = {
@@ -111,7 +111,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
     if (current?.machineId !== machineId) current = { machineId, check: checkerOn(machineId, unit, options) }
     const reached: StartEvent = { kind: 'reached', unit: name, currentState: targetState, machineId }
     const events: StartEvent[] = []
-    if (reachedMs === undefined && hasReached(targetState, status, unit.expectedHash)) {
+    if (reachedMs === undefined && hasReachedState(targetState, status, unit.expectedHash)) {
       reachedMs = elapsedMs
       // A unit that an order restarts was launched all along, so its `reached` event waits until it is up.
       if (order === undefined) events.push(reached)

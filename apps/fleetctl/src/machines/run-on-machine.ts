@@ -29,7 +29,7 @@ export async function runOnMachine(context: FleetContext, id: string, argv: Argv
       'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.',
     )
   }
-  if (!isReachable(context, machine)) return exitCodes.failed
+  if (!checkSshAddress(context, machine)) return exitCodes.failed
   const mayAsk = await context.host.hasTerminal()
   if (mayAsk) await context.host.makeFolderFor(knownHostsFile(context))
   const call = sshCommandLine(context, machine.primaryIp, { port, mayAsk })
@@ -37,7 +37,7 @@ export async function runOnMachine(context: FleetContext, id: string, argv: Argv
 }
 
 /** Whether the machine's address is usable for ssh. If not, prints the reason. */
-export function isReachable({ io }: FleetContext, machine: FleetMachine): boolean {
+export function checkSshAddress({ io }: FleetContext, machine: FleetMachine): boolean {
   const cell = machineLabel(machine.id, machinesById([machine]))
   // Prevent shell injection: a machine can publish any text as its address, and ssh inserts it into `ProxyCommand`.
   if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {

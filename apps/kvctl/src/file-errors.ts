@@ -1,7 +1,7 @@
 /** Error messages for file operations, with the C library's errno texts. */
 
 /** Describes a failed file operation as Go does: `open /x: no such file or directory`. */
-export const fileFailure = (verb: string, path: string, error: unknown): string =>
+export const describeFileError = (verb: string, path: string, error: unknown): string =>
   `${verb} ${path}: ${errnoText(error)}`
 
 /** The C library's text for a system error, or else the error's message. */

@@ -10,7 +10,7 @@ const sliceMs = 20
  * @param onSlice receives the latest step each time before the function yields to the event loop
  * @returns the last step, if any, and whether the iteration finished
  */
-export async function runYielding<Step>(
+export async function runCooperatively<Step>(
   steps: Iterable<Step>,
   { clock, signal, onSlice }: { clock: Clock; signal: AbortSignal; onSlice: (last: Step) => void },
 ): Promise<{ readonly last?: Step; readonly isComplete: boolean }> {

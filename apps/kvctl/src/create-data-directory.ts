@@ -6,8 +6,8 @@ import { dirname, resolve } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import type { Log } from '@cluster/wal'
-import { failed } from './failure.ts'
-import { fileFailure } from './file-failure.ts'
+import { kvctlError } from './failure.ts'
+import { describeFileError } from './file-errors.ts'
 
 /**
  * Creates a directory atomically: it appears under its name only when it is complete and flushed.
@@ -16,7 +16,7 @@ import { fileFailure } from './file-failure.ts'
  * @param fill creates and fills the temporary directory that it is given
  * @throws KvctlError
  */
-export async function makeDirectory(to: string, fill: (aside: string) => Promise<void>): Promise<void> {
+export async function createDataDirectory(to: string, fill: (aside: string) => Promise<void>): Promise<void> {
   await refuseFilled(to)
   const aside = `${resolve(to)}.partial`
   try {
@@ -28,26 +28,26 @@ export async function makeDirectory(to: string, fill: (aside: string) => Promise
     await parent.sync().finally(() => parent.close())
   } catch (error) {
     await rm(aside, { recursive: true, force: true }).catch(() => undefined)
-    if (isClusterError(error)) throw error.code === 'kvctl/failed' ? error : failed(error.message, error.hint)
-    throw failed(fileFailure('write', to, error))
+    if (isClusterError(error)) throw error.code === 'kvctl/failed' ? error : kvctlError(error.message, error.hint)
+    throw kvctlError(describeFileError('write', to, error))
   }
 }
 
 async function refuseFilled(directory: string): Promise<void> {
   const names = await readdir(directory).catch((error: unknown) => {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return []
-    throw failed(fileFailure('open', directory, error))
+    throw kvctlError(describeFileError('open', directory, error))
   })
-  if (names.length > 0) throw failed(`${directory} is not empty`, 'name a directory that does not exist yet')
+  if (names.length > 0) throw kvctlError(`${directory} is not empty`, 'name a directory that does not exist yet')
 }
 
 /** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */
-export const newIdentity = () => ({ clusterId: newId(), memberId: newId() })
+export const randomIdentity = () => ({ clusterId: newId(), memberId: newId() })
 
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
 /** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
-export async function withLog<T>(log: Log, work: () => Promise<T>): Promise<T> {
+export async function closeLogAfter<T>(log: Log, work: () => Promise<T>): Promise<T> {
   const result = await work().catch((error: unknown) => {
     try {
       log.close()

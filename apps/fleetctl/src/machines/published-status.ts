@@ -2,7 +2,7 @@
 
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import {
-  formatShort,
+  formatJournalShort,
   isUp,
   logHostOf,
   machineLabel,
@@ -14,7 +14,7 @@ import {
 import type { FleetContext } from '../context.ts'
 
 /** The supervisor directory of a machine, if `--process-dir` lists it. */
-export async function processFolderOf(
+export async function supervisorDirOf(
   { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
 ): Promise<string | undefined> {
@@ -63,7 +63,7 @@ export async function printPublishedStatus(
   const machine = logHostOf(machineId, machines)
   let isFirst = true
   for await (const entry of log) {
-    io.stdout.write(`${isFirst ? '\n' : ''}${formatShort(entry, machine)}\n`)
+    io.stdout.write(`${isFirst ? '\n' : ''}${formatJournalShort(entry, machine)}\n`)
     isFirst = false
   }
   return isActive ? 0 : notActive
