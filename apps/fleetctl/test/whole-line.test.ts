@@ -1,101 +1,32 @@
-/** fleetctl against three real daemons in this process: real API over TCP, engine, agents; store and systemd in memory. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { memoryIo, runCommandLine } from '@cluster/cli'
-import { createFleet } from '@cluster/fleet'
+/** fleetctl against three real daemons in this process: the real API over TCP, the engine and agents, in virtual time. */
 import { type HttpListener, serve } from '@cluster/http'
-import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
-import { systemClock } from '@cluster/prelude/system'
-import { createFakeSystemd, createModelKv, type FakeSystemd, type ModelKv } from '@cluster/testing'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { createFileReader } from '../src/files/local-files.ts'
-import { fleetctl } from '../src/fleetctl.ts'
+import { createTestCluster, type TestCluster } from '@cluster/testing'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openFleet } from '../src/open-fleet.ts'
+import { createWorld, fleetctlWith } from './run-fleetctl.ts'
 
-const ids = ['1a000000000000000000000000000001', '2b000000000000000000000000000002', '3c000000000000000000000000000003']
-const systemds: FakeSystemd[] = []
-const stop = new AbortController()
-const running: Promise<void>[] = []
-let folder = ''
-let store: ModelKv | undefined
-let listener: HttpListener | undefined
+const world = { ...createWorld(), openFleet }
+let cluster: TestCluster
+let listener: HttpListener
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'fleetctl-'))
-  const kv = createModelKv({ clock: systemClock })
-  store = kv
-  for (const [index, id] of ids.entries()) {
-    const systemd = createFakeSystemd()
-    systemds.push(systemd)
-    const fleet = await createFleet({
-      kv: kv.connect(),
-      units: systemd.open(),
-      machine: {
-        id,
-        bootId: `boot-${index}`,
-        publicIp: `10.77.0.1${index + 1}`,
-        metadata: { disk: index === 2 ? 'hdd' : 'ssd' },
-      },
-      version: '0.1.0',
-      // A process that stands still for some seconds is no lost machine.
-      config: { agentTtlSeconds: 60 },
-      clock: systemClock,
-      random: seededRandom(index),
-      log: silentLogger,
-      meter: silentMeter,
-    })
-    running.push(fleet.run(stop.signal))
-    if (index === 0) listener = await serve(fleet.api, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
-  }
-  const isComplete = async (): Promise<void> => {
-    const { stdout } = await run('list-machines', '--output', 'plain')
-    if (stdout.split('\n').length !== 4) throw new Error(`three machines, not:\n${stdout}`)
-  }
-  await vi.waitFor(isComplete, { timeout: 200_000 })
+  cluster = await createTestCluster({ machines: ['ssd', 'ssd', 'hdd'].map((disk) => ({ metadata: { disk } })) })
+  listener = await serve(cluster.machine(0).fleet().api, { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
 })
 
 afterAll(async () => {
-  stop.abort()
-  await Promise.all(running)
-  await listener?.close(100)
-  await store?.[Symbol.asyncDispose]()
-  rmSync(folder, { recursive: true })
+  await listener.close(100)
+  await cluster[Symbol.asyncDispose]()
 })
 
 async function run(...argv: string[]) {
-  const io = memoryIo({ env: { FLEETCTL_ENDPOINT: listener?.url ?? '' } })
-  const exit = await runCommandLine(fleetctl, argv, io, (settings) => ({
-    io,
-    settings,
-    clock: systemClock,
-    files: createFileReader(folder),
-    host: {
-      machineId: async () => ids[0],
-      hasTerminal: async () => false,
-      readHostUnits: async () => [],
-      takeOver: async () => undefined,
-      makeFolderFor: async () => undefined,
-      forward: async () => undefined,
-      homeFolder: folder,
-      processMachines: async () => new Map(),
-      describeProcess: async () => undefined,
-      async *readProcessLog() {},
-    },
-    runProgram: async () => 0,
-    askPassword: async () => '',
-    ask: async () => '',
-    signal: stop.signal,
-    openFleet,
-  }))
-  return { exit, ...io.written }
+  const options = { env: { FLEETCTL_ENDPOINT: listener.url }, passTime: (ms: number) => cluster.clock.advance(ms) }
+  const { exit, stdout, stderr } = await fleetctlWith(world, argv, options)
+  return { exit, stdout, stderr }
 }
 
 const write = (name: string, ...lines: string[]): void =>
-  writeFileSync(join(folder, name), `[Service]\nExecStart=/bin/sleep infinity\n${lines.join('\n')}\n`)
-
-const upOn = (name: string): readonly number[] =>
-  systemds.flatMap((systemd, index) => (systemd.upNames().includes(name) ? [index] : []))
+  void world.files.set(name, `[Service]\nExecStart=/bin/sleep infinity\n${lines.join('\n')}\n`)
 
 it('starts, restarts, stops, unloads and destroys a unit', async () => {
   write('a.service')
@@ -103,18 +34,18 @@ it('starts, restarts, stops, unloads and destroys a unit', async () => {
   expect(started).toEqual({
     exit: 0,
     stdout: expect.stringMatching(
-      /^Unit a\.service inactive\nUnit a\.service launched on \w{8}\.\.\.\/10\.77\.0\.1\d\n$/,
+      /^Unit a\.service inactive\nUnit a\.service launched on \w{8}\.\.\.\/10\.0\.0\.\d\n$/,
     ),
     stderr: '',
   })
-  const [where = -1] = upOn('a.service')
-  const before = systemds[where]?.runtimeOf('a.service')?.invocationId
+  const [where = -1] = cluster.runsOn('a.service')
+  const before = cluster.machine(where).systemd.runtimeOf('a.service')?.invocationId
   expect(await run('restart', 'a')).toMatchObject({ exit: 0, stderr: expect.stringContaining('was restarted') })
-  expect(systemds[where]?.runtimeOf('a.service')?.invocationId).not.toBe(before)
+  expect(cluster.machine(where).systemd.runtimeOf('a.service')?.invocationId).not.toBe(before)
   expect(await run('stop', 'a')).toMatchObject({ exit: 0, stderr: 'Successfully stopped units [a.service].\n' })
   expect(await run('unload', 'a')).toMatchObject({ exit: 0, stdout: 'Unit a.service inactive\n' })
   expect(await run('destroy', 'a')).toMatchObject({ exit: 0, stdout: 'Destroyed a.service\n' })
-  expect(upOn('a.service')).toEqual([])
+  expect(cluster.runsOn('a.service')).toEqual([])
   expect((await run('list-units', '--no-legend')).stdout).toBe('')
 })
 
@@ -123,14 +54,14 @@ it('replaces a running unit and waits for the new content', async () => {
   await run('start', 'r')
   write('r.service', 'Restart=always')
   expect((await run('start', '--replace', 'r')).exit).toBe(0)
-  const [where = -1] = upOn('r.service')
-  expect(systemds[where]?.textOf('r.service')).toContain('Restart=always')
+  const [where = -1] = cluster.runsOn('r.service')
+  expect(cluster.machine(where).systemd.textOf('r.service')).toContain('Restart=always')
 })
 
 it('starts instances of a template that conflict, each on a machine of its own', async () => {
   write('web@.service', '[X-Fleet]', 'Conflicts=web@*.service')
   expect((await run('start', 'web@1', 'web@2', 'web@3')).exit).toBe(0)
-  const machines = ['web@1.service', 'web@2.service', 'web@3.service'].flatMap(upOn)
+  const machines = ['web@1.service', 'web@2.service', 'web@3.service'].flatMap(cluster.runsOn)
   expect([...machines].sort()).toEqual([0, 1, 2])
 })
 
@@ -149,13 +80,13 @@ it.each([
   ['empty.service', '# nothing\n', 'googleapi: Error 409: unit does not exist and options field empty'],
   ['long.service', `[Service]\nExecStart=/bin/true ${'x'.repeat(3000)}\n`, undefined],
 ])('%s is refused by the daemon, or taken', async (name, text, refusal) => {
-  writeFileSync(join(folder, name), text)
+  world.files.set(name, text)
   const { exit, stderr } = await run('submit', name)
   const expected = refusal === undefined ? '' : `Error creating units: failed creating unit ${name}: ${refusal}\n`
   expect([exit, stderr]).toEqual([refusal === undefined ? 0 : 1, expected])
 })
 
-it('warns once of a requirement that nobody knows, though daemon and client both look', async () => {
+it('warns once of an unknown [X-Fleet] key, although daemon and client both check', async () => {
   write('typo.service', '[X-Fleet]', 'Conflict=other.service')
   const { exit, stderr } = await run('submit', 'typo')
   expect(exit).toBe(0)
