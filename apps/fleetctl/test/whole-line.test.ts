@@ -93,3 +93,11 @@ it('warns once of an unknown [X-Fleet] key, although daemon and client both chec
   expect(stderr.split('\n').filter((line) => line.includes('Conflict'))).toHaveLength(1)
   await run('destroy', 'typo')
 })
+
+it('prints a warning that only the daemon can give, beside one that the client has given', async () => {
+  write('hen.service', '[X-Fleet]', 'MachineOf=egg.service')
+  write('egg.service', '[X-Fleet]', 'MachineOf=hen.service', 'Conflict=other.service')
+  await run('submit', 'hen')
+  const { stderr } = await run('submit', 'egg')
+  expect(stderr.match(/Conflict\b.*\n|MachineOf goes round in a circle/g)).toHaveLength(2)
+})

@@ -5,7 +5,7 @@
  */
 import { type Explanation, type Verdict, verdictText } from '@cluster/scheduler'
 import * as v from 'valibot'
-import { converted, described, wireField, object, type Schema, type ValueOf } from './wire.ts'
+import { converted, described, object, type Schema, type ValueOf, wireField } from './wire.ts'
 
 /** `''` in programs when it is absent on the wire. */
 const stringOrEmpty = v.optional(v.string(), '')
@@ -54,6 +54,7 @@ export type FleetUnit = ValueOf<typeof unit>
 export const putOutcome = object({
   hash: described("SHA-1 of the unit's content, as its states have it", optionalString),
   kind: v.picklist(['created', 'replaced', 'updated']),
+  warningKinds: described('A stable code for each of the warnings, in the same order', v.optional(stringArray)),
   warnings: described('About the content, such as an unknown [X-Fleet] key', stringArray),
 })
 

@@ -1,8 +1,8 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
 
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState, PutOutcome } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
-import { checkUnit, hashOptions, problemText, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
@@ -131,8 +131,8 @@ async function* send(
       }
       const { options } = step
       // fleetd refuses to "replace" a unit by the same text only if the request has no target state.
-      const { warnings } = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
-      for (const text of newWarnings(unit, options, warnings)) yield { kind: 'daemon-warning', unit, text }
+      const outcome = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
+      for (const text of newWarnings(unit, options, outcome)) yield { kind: 'daemon-warning', unit, text }
       const expectedHash = hashOptions(options)
       submitted.push({ ...describe(unit, options), expectedHash, isRetargeted: verb !== 'submit', isRefused: false })
       yield { kind: 'sent', unit, action: step.kind === 'create' ? 'created' : 'replaced', targetState }
@@ -151,10 +151,10 @@ async function* send(
 const needsRetarget = ({ targetState }: FleetUnit, verb: SubmittingVerb): boolean =>
   verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateOf[verb]
 
-/** fleetd runs the same check as `planSubmission`, so drop the warnings that were already yielded as notices. */
-function newWarnings(name: string, options: readonly UnitOption[], warnings: readonly string[]): readonly string[] {
-  if (warnings.length === 0) return []
+/** fleetd runs the same check as `planSubmission`, so drop the kinds of warnings that were already yielded as notices. */
+function newWarnings(name: string, options: readonly UnitOption[], outcome: PutOutcome): readonly string[] {
+  if (outcome.warnings.length === 0) return []
   const checked = checkUnit(name, [{ path: name, text: renderOptions(options) }])
-  const known = checked.ok ? checked.value.warnings.map(problemText) : []
-  return warnings.filter((warning) => !known.includes(warning))
+  const known = new Set<unknown>(checked.ok ? checked.value.warnings.map(({ kind }) => kind) : [])
+  return outcome.warnings.filter((_, index) => !known.has(outcome.warningKinds?.[index]))
 }

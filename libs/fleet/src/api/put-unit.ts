@@ -74,10 +74,12 @@ async function writeUnit(
   // No signal: these writes belong together, so they are finished even if the client hangs up.
   if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
+  const cycles = await cycleWarnings(context, call, content.text)
   return ok({
     kind: stored === undefined ? 'created' : 'replaced',
     hash: content.hash,
-    warnings: [...warnings, ...(await cycleWarnings(context, call, content.text))],
+    warningKinds: [...warnings.map(({ kind }) => kind), ...cycles.map(() => 'machine-of-cycle')],
+    warnings: [...warnings.map(problemText), ...cycles],
   })
 }
 

@@ -16,6 +16,7 @@ import {
   renderOptions,
   sizeProblems,
   type UnitOption,
+  type UnitProblem,
   type UnitRules,
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
@@ -88,7 +89,7 @@ function readOption(item: unknown, index: number): Result<UnitOption, string> {
 export function checkContent(
   name: string,
   options: readonly UnitOption[],
-): Result<UnitContent & { readonly warnings: readonly string[] }, ErrorReply> {
+): Result<UnitContent & { readonly warnings: readonly UnitProblem[] }, ErrorReply> {
   const nul = options.find((option) => `${option.section}${option.name}${option.value}`.includes('\u0000'))
   if (nul !== undefined) {
     return err(errorReply(400, `option ${goQuote(nul.name)} in [${nul.section}] contains a NUL, which systemd refuses`))
@@ -107,7 +108,7 @@ export function checkContent(
   }
   if (!checked.ok) return err(errorReply(400, problemText(checked.error)))
   const { options: read, hash, warnings } = checked.value
-  return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings: warnings.map(problemText) })
+  return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings })
 }
 
 /** The first option that does not survive rendering and parsing, under both our rules and those of the original. */
