@@ -42,5 +42,5 @@ export const contextOf = ({ io, now, ask }: Surroundings, settings: FlagValues<t
   io,
   now,
   depot: new Depot(settings.depotPath),
-  passphrases: passphrasesFrom({ file: settings.passphraseFile, env: io.env, ask }),
+  passphrases: passphrasesFrom(settings.passphraseFile, io.env, ask),
 })

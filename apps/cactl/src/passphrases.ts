@@ -2,28 +2,20 @@
  * Reads passphrases from a file, the environment or a prompt. They are never taken from the command line, which other
  * users can read.
  */
+
 import { readFile } from 'node:fs/promises'
+import type { Io } from '@cluster/cli'
 import { PkiError } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 
-export type Passphrases = {
-  /** The passphrase for a new key. If it is empty, the key is not encrypted. */
-  readonly choose: () => Promise<string>
-  /** Opens an existing key. `open` is first called with an empty passphrase, so an unencrypted key causes no prompt. */
-  readonly open: <Opened>(what: string, open: (passphrase: string) => Promise<Opened>) => Promise<Opened>
-}
+export type Passphrases = ReturnType<typeof passphrasesFrom>
 
-type Sources = {
-  readonly file: string
-  readonly env: Readonly<Record<string, string | undefined>>
-  readonly ask: ((question: string) => Promise<string>) | undefined
-}
-
-export function passphrasesFrom({ file, env, ask }: Sources): Passphrases {
+export function passphrasesFrom(file: string, env: Io['env'], ask?: (question: string) => Promise<string>) {
   const given = async (): Promise<string | undefined> =>
     file === '' ? env['CACTL_PASSPHRASE'] : (await readFile(file, 'utf8')).split(/\r?\n/, 1)[0]
   return {
-    choose: async () => {
+    /** The passphrase for a new key. If it is empty, the key is not encrypted. */
+    choose: async (): Promise<string> => {
       const passphrase = await given()
       if (passphrase !== undefined || ask === undefined) return passphrase ?? ''
       const typed = await ask('Enter passphrase (empty for no passphrase): ')
@@ -31,7 +23,8 @@ export function passphrasesFrom({ file, env, ask }: Sources): Passphrases {
         throw new PkiError('pki/wrong-passphrase', 'Passphrases do not match.', { hint: 'nothing was made; try again' })
       return typed
     },
-    open: async (what, open) => {
+    /** Opens an existing key. `open` is first called with an empty passphrase, so an unencrypted key causes no prompt. */
+    open: async <Opened>(what: string, open: (passphrase: string) => Promise<Opened>): Promise<Opened> => {
       try {
         return await open('')
       } catch (error) {

@@ -12,10 +12,9 @@ import { createVolatileRecordStore, openCheckpointer, type RecordStore } from '.
 import { agentControllers } from './agent/controllers.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createRuntimeCache } from './agent/runtime-cache.ts'
-import { type AuditEntry, createRegistryLogins } from './api/access.ts'
+import { createRegistryLogins } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
-import type { ListCertificates, StoreMembers } from './api/context.ts'
-import { alwaysAnswered, createApi } from './api/router.ts'
+import { type ApiOptions, alwaysAnswered, createApi } from './api/router.ts'
 import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
 import { createEvents } from './events.ts'
@@ -39,7 +38,7 @@ export type FleetMachine = {
   readonly metadata: Readonly<Record<string, string>>
 }
 
-export type FleetOptions = {
+export type FleetOptions = Pick<ApiOptions, 'certificates' | 'store' | 'audit' | 'metricsText'> & {
   readonly kv: Kv
   readonly units: UnitManager
   readonly machine: FleetMachine
@@ -54,16 +53,8 @@ export type FleetOptions = {
    * `false`.
    */
   readonly isRestarting?: (() => Promise<boolean>) | undefined
-  /** Lists the machines' certificates for the API. Omit it if they have none. */
-  readonly certificates?: ListCertificates | undefined
-  /** Lists and changes the store's members for the API. Omit it if the store is external. */
-  readonly store?: StoreMembers | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
-  /** Called for each change through the API, and for each denied request. */
-  readonly audit?: ((entry: AuditEntry) => void) | undefined
-  /** Returns the metrics in Prometheus' text format, for `/metrics`. */
-  readonly metricsText?: (() => Promise<string>) | undefined
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger

@@ -6,7 +6,7 @@
 
 import { type FollowUpdate, type FollowView, follow, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
 import { type Clock, createLogLimiter, type LogFields, type Logger, type Random } from '@cluster/prelude'
-import { createMachineLosses, type MachineLosses } from './engine/machine-losses.ts'
+import { createMachineLosses } from './engine/machine-losses.ts'
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { followSlice } from './registry/follow-slice.ts'
@@ -22,22 +22,7 @@ export type RegistryChange = ChangedNames & {
   readonly resync: boolean
 }
 
-export type ObservedCluster = {
-  /** The latest view; `undefined` until the first read is complete, and while the store is unavailable. */
-  readonly view: () => ClusterView | undefined
-  /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
-  readonly onChange: (listener: (change: RegistryChange) => void) => void
-  readonly losses: MachineLosses
-  /**
-   * Reports the revision of a write by this process. If the watch does not reach it in time, the watch has stalled and
-   * is restarted.
-   */
-  readonly wrote: (revision: Revision) => void
-  /** Monotonic time of the last update from the watch. */
-  readonly heardAtMs: () => number
-  /** Watches the registry until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
+export type ObservedCluster = ReturnType<typeof createObservedCluster>
 
 export type ObservedClusterOptions = {
   readonly kv: Kv
@@ -59,7 +44,7 @@ export type ObservedClusterOptions = {
 /** A larger update yields to the event loop while it is read. */
 const readAtOnceMax = 128
 
-export function createObservedCluster(options: ObservedClusterOptions): ObservedCluster {
+export function createObservedCluster(options: ObservedClusterOptions) {
   const { kv, keyspace, machine, health, events, clock, random, log, stallTimeoutMs, loadedUnits } = options
   const reader = createViewReader(keyspace)
   const losses = createMachineLosses(options.losses)
@@ -176,21 +161,27 @@ export function createObservedCluster(options: ObservedClusterOptions): Observed
   }
 
   return {
-    view: () => view,
+    /** The latest view; `undefined` until the first read is complete, and while the store is unavailable. */
+    view: (): ClusterView | undefined => view,
     losses,
-    onChange: (listener) => {
-      listeners.push(listener)
-    },
-    wrote(revision) {
+    /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
+    onChange: (listener: (change: RegistryChange) => void): void => void listeners.push(listener),
+    /**
+     * Reports the revision of a write by this process. If the watch does not reach it in time, the watch has stalled and
+     * is restarted.
+     */
+    wrote(revision: Revision): void {
       if (loadedUnits !== undefined || (followedTo !== undefined && followedTo >= revision)) return
       // Track the oldest undelivered write. During a burst the newest one is always in flight, even with a healthy
       // watch.
       unseen ??= { revision, sinceMs: clock.monotonicMs() }
     },
+    /** Monotonic time of the last update from the watch. */
     // A slice's watch is silent while nothing changes, and does not see this machine's writes. `followSlice` has its
     // own periodic resync.
-    heardAtMs: () => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
-    async run(signal) {
+    heardAtMs: (): number => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
+    /** Watches the registry until the signal fires. */
+    async run(signal: AbortSignal): Promise<void> {
       while (!signal.aborted) await followOnce(signal)
       followedTo = undefined
       view = undefined

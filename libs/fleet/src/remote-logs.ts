@@ -27,10 +27,7 @@ export type ReadLog = (query: {
   readonly sinceMs?: number
 }) => AsyncIterable<JournalEntry>
 
-export type RemoteLogs = {
-  /** @throws FleetError `fleet/no-log` when the machine does not answer, or cannot read its log */
-  readonly read: (machine: string, query: LogQuery, signal: AbortSignal) => Promise<readonly FleetLogLine[]>
-}
+export type RemoteLogs = ReturnType<typeof createRemoteLogs>
 
 export const logLinesMax = 1000
 /** Longer messages are truncated. If the reply would exceed `answerLengthMax`, the oldest lines are dropped. */
@@ -60,7 +57,7 @@ const answerSchema = goStruct({
 })
 
 /** Serves other machines' requests for the logs of this one, and makes such requests. */
-export function createRemoteLogs(context: ControllerContext, readLog: ReadLog): RemoteLogs {
+export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
   const { kv, keyspace, observed, clock, random } = context
   const { machine } = context.here
   const readHere = async ({ unit, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {
@@ -106,7 +103,8 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog): 
   })
 
   return {
-    async read(from, query, signal) {
+    /** @throws FleetError `fleet/no-log` when the machine does not answer, or cannot read its log */
+    async read(from: string, query: LogQuery, signal: AbortSignal): Promise<readonly FleetLogLine[]> {
       if (from === machine) {
         return await readHere(query).catch((error: unknown) => {
           throw cannotRead(query.unit, machine, describeError(error).join(': '))

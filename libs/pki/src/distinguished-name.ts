@@ -1,17 +1,6 @@
 /** Distinguished names such as `O=example, CN=core-01` (RFC 5280 §4.1.2.4). */
 import { excerpt } from '@cluster/prelude'
-import {
-  type Asn1,
-  childrenOf,
-  constructed,
-  encodeDer,
-  objectId,
-  objectIdOf,
-  primitive,
-  sequence,
-  stringOf,
-  tags,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 const identifiers = {
@@ -50,17 +39,17 @@ const lengthMax = 64
 export function encodeName(name: string | readonly (readonly [kind: AttributeType, value: string])[]): Buffer {
   const parts = typeof name !== 'string' ? name : name === '' ? [] : [['CN', name] as const]
   const rdns = parts.map(([kind, value]) =>
-    constructed(tags.set, sequence(objectId(identifiers[kind]), textOf(kind, value))),
+    asn1.constructed(asn1.tags.set, asn1.sequence(asn1.objectId(identifiers[kind]), textOf(kind, value))),
   )
-  return encodeDer(sequence(...rdns))
+  return asn1.encodeDer(asn1.sequence(...rdns))
 }
 
-export const decodeName = (value: Asn1 | undefined): DistinguishedName =>
-  childrenOf(value).flatMap((rdn) =>
-    childrenOf(rdn, tags.set).map((attribute) => {
-      const [type, text] = childrenOf(attribute)
-      const oid = objectIdOf(type)
-      return [kindOf.get(oid) ?? oid, stringOf(text)] as const
+export const decodeName = (value: asn1.Asn1 | undefined): DistinguishedName =>
+  asn1.childrenOf(value).flatMap((rdn) =>
+    asn1.childrenOf(rdn, asn1.tags.set).map((attribute) => {
+      const [type, text] = asn1.childrenOf(attribute)
+      const oid = asn1.objectIdOf(type)
+      return [kindOf.get(oid) ?? oid, asn1.stringOf(text)] as const
     }),
   )
 
@@ -74,13 +63,13 @@ export function commonNameOf(name: DistinguishedName): string | undefined {
   return names.length === 1 ? names[0]?.[1] : undefined
 }
 
-function textOf(kind: AttributeType, value: string): Asn1 {
+function textOf(kind: AttributeType, value: string): asn1.Asn1 {
   if (value === '' || value.length > lengthMax || /[\x00-\x1f\x7f]/.test(value))
     throw new PkiError('pki/invalid-name', `${kind}=${excerpt(value)} cannot stand in a certificate`, {
       hint: `use 1 to ${lengthMax} characters, none of them a control character`,
     })
   // The standard wants a two-letter country code, but etcd-ca wrote "USA", and TLS libraries accept that.
   return kind === 'C' && /^[A-Za-z ]+$/.test(value)
-    ? primitive(tags.printableString, Buffer.from(value))
-    : primitive(tags.utf8String, Buffer.from(value))
+    ? asn1.primitive(asn1.tags.printableString, Buffer.from(value))
+    : asn1.primitive(asn1.tags.utf8String, Buffer.from(value))
 }

@@ -1,17 +1,6 @@
 /** The X.509 extensions that decide what a certificate may be used for (RFC 5280 §4.2), and those of CRLs (RFC 5280 §5.2). */
 import { type AlternativeName, decodeAlternativeNames } from './alternative-names.ts'
-import {
-  type Asn1,
-  booleanOf,
-  bytesOf,
-  childrenOf,
-  decodeDer,
-  findTag,
-  implicitTag,
-  integerOf,
-  objectIdOf,
-  tags,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import { malformed } from './errors.ts'
 import { decodeNameConstraints, type NameConstraints } from './name-constraints.ts'
 
@@ -70,21 +59,21 @@ export type Extensions = {
 }
 
 /** @throws `pki/malformed` */
-export function decodeExtensions(list: Asn1 | undefined): Extensions {
+export function decodeExtensions(list: asn1.Asn1 | undefined): Extensions {
   const found = new Map<string, { readonly value: Buffer; readonly isCritical: boolean }>()
-  for (const entry of list === undefined ? [] : childrenOf(list)) {
-    const fields = childrenOf(entry)
-    const oid = objectIdOf(fields[0])
-    const critical = findTag(fields, tags.boolean)
+  for (const entry of list === undefined ? [] : asn1.childrenOf(list)) {
+    const fields = asn1.childrenOf(entry)
+    const oid = asn1.objectIdOf(fields[0])
+    const critical = asn1.findTag(fields, asn1.tags.boolean)
     // RFC 5280 §4.2 forbids duplicates: two programs could each use a different one.
     if (found.has(oid)) throw malformed(`the extension ${oid} is there twice`)
-    const value = bytesOf(fields.at(-1), tags.octetString)
-    found.set(oid, { value, isCritical: critical !== undefined && booleanOf(critical) })
+    const value = asn1.bytesOf(fields.at(-1), asn1.tags.octetString)
+    found.set(oid, { value, isCritical: critical !== undefined && asn1.booleanOf(critical) })
   }
-  const take = <T>(name: keyof typeof extensionOids, decode: (value: Asn1) => T): T | undefined => {
+  const take = <T>(name: keyof typeof extensionOids, decode: (value: asn1.Asn1) => T): T | undefined => {
     const entry = found.get(extensionOids[name])
     found.delete(extensionOids[name])
-    return entry && decode(decodeDer(entry.value))
+    return entry && decode(asn1.decodeDer(entry.value))
   }
   const constraints = found.get(extensionOids.nameConstraints)
   const nameConstraints = take('nameConstraints', decodeNameConstraints)
@@ -96,31 +85,32 @@ export function decodeExtensions(list: Asn1 | undefined): Extensions {
     extKeyUsage: take('extKeyUsage', decodeExtKeyUsage),
     subjectAltName: take('subjectAltName', decodeAlternativeNames) ?? [],
     nameConstraints,
-    subjectKeyId: take('subjectKeyId', (value) => bytesOf(value, tags.octetString).toString('hex')),
+    subjectKeyId: take('subjectKeyId', (value) => asn1.bytesOf(value, asn1.tags.octetString).toString('hex')),
     authorityKeyId: take('authorityKeyId', (value) => {
-      const id = findTag(childrenOf(value), implicitTag(0))
-      return id && bytesOf(id, implicitTag(0)).toString('hex')
+      const id = asn1.findTag(asn1.childrenOf(value), asn1.implicitTag(0))
+      return id && asn1.bytesOf(id, asn1.implicitTag(0)).toString('hex')
     }),
-    crlNumber: take('crlNumber', integerOf),
-    reasonCode: take('reasonCode', (value) => Number(integerOf(value, tags.enumerated))),
+    crlNumber: take('crlNumber', asn1.integerOf),
+    reasonCode: take('reasonCode', (value) => Number(asn1.integerOf(value, asn1.tags.enumerated))),
     unknownCritical: [...found].filter(([, { isCritical }]) => isCritical).map(([oid]) => oid),
   }
 }
 
-function decodeBasicConstraints(value: Asn1): CaConstraints | undefined {
-  const fields = childrenOf(value)
-  const [isCa, pathLength] = [findTag(fields, tags.boolean), findTag(fields, tags.integer)]
-  if (isCa === undefined || !booleanOf(isCa)) return undefined
-  return { pathLength: pathLength && Number(integerOf(pathLength)) }
+function decodeBasicConstraints(value: asn1.Asn1): CaConstraints | undefined {
+  const fields = asn1.childrenOf(value)
+  const [isCa, pathLength] = [asn1.findTag(fields, asn1.tags.boolean), asn1.findTag(fields, asn1.tags.integer)]
+  if (isCa === undefined || !asn1.booleanOf(isCa)) return undefined
+  return { pathLength: pathLength && Number(asn1.integerOf(pathLength)) }
 }
 
-function decodeKeyUsage(value: Asn1): readonly KeyUsage[] {
+function decodeKeyUsage(value: asn1.Asn1): readonly KeyUsage[] {
   // The first byte of a BIT STRING counts its unused bits.
-  const bytes = bytesOf(value, tags.bitString).subarray(1)
+  const bytes = asn1.bytesOf(value, asn1.tags.bitString).subarray(1)
   return keyUsageBits.filter((_, bit) => (bytes[bit >> 3] ?? 0) & (0x80 >> (bit & 7)))
 }
 
-const decodeExtKeyUsage = (value: Asn1): readonly string[] =>
-  childrenOf(value)
-    .map(objectIdOf)
+const decodeExtKeyUsage = (value: asn1.Asn1): readonly string[] =>
+  asn1
+    .childrenOf(value)
+    .map(asn1.objectIdOf)
     .map((oid) => Object.entries(purposeOids).find(([, known]) => known === oid)?.[0] ?? oid)

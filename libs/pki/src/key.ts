@@ -12,18 +12,7 @@ import {
   randomBytes,
 } from 'node:crypto'
 import { promisify } from 'node:util'
-import {
-  type Asn1,
-  bitStringOf,
-  childrenOf,
-  decodeDer,
-  encodeDer,
-  integer,
-  nullValue,
-  objectId,
-  octetString,
-  sequence,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 import { renderPem } from './pem.ts'
 
@@ -78,16 +67,16 @@ const iterations = 600_000
 /** Renders a private key as PKCS#8 in PEM, encrypted with PBES2 if a passphrase is given. */
 export function renderKey(key: KeyObject, passphrase?: string | Buffer | undefined): string {
   if (passphrase !== undefined && passphrase.length > 0)
-    return renderPem('ENCRYPTED PRIVATE KEY', encodeDer(encryptKey(key, passphrase)))
+    return renderPem('ENCRYPTED PRIVATE KEY', asn1.encodeDer(encryptKey(key, passphrase)))
   return renderPem('PRIVATE KEY', key.export({ type: 'pkcs8', format: 'der' }))
 }
 
 /** A private key as EncryptedPrivateKeyInfo (RFC 5958). */
-export function encryptKey(key: KeyObject, passphrase: string | Buffer): Asn1 {
+export function encryptKey(key: KeyObject, passphrase: string | Buffer): asn1.Asn1 {
   const plain = key.export({ type: 'pkcs8', format: 'der' })
   const { scheme, encrypted } = encryptPbes2(passphrase, plain)
   plain.fill(0)
-  return sequence(scheme, octetString(encrypted))
+  return asn1.sequence(scheme, asn1.octetString(encrypted))
 }
 
 /**
@@ -97,12 +86,19 @@ export function encryptPbes2(passphrase: string | Buffer, plain: Buffer) {
   const [salt, iv] = [randomBytes(16), randomBytes(16)]
   const cipher = createCipheriv('aes-256-cbc', pbkdf2Sync(passphrase, salt, iterations, 32, 'sha256'), iv)
   const encrypted = Buffer.concat([cipher.update(plain), cipher.final()])
-  const derivation = sequence(
-    objectId('1.2.840.113549.1.5.12'),
-    sequence(octetString(salt), integer(iterations), sequence(objectId('1.2.840.113549.2.9'), nullValue())),
+  const derivation = asn1.sequence(
+    asn1.objectId('1.2.840.113549.1.5.12'),
+    asn1.sequence(
+      asn1.octetString(salt),
+      asn1.integer(iterations),
+      asn1.sequence(asn1.objectId('1.2.840.113549.2.9'), asn1.nullValue()),
+    ),
   )
-  const encryption = sequence(objectId('2.16.840.1.101.3.4.1.42'), octetString(iv))
-  return { scheme: sequence(objectId('1.2.840.113549.1.5.13'), sequence(derivation, encryption)), encrypted }
+  const encryption = asn1.sequence(asn1.objectId('2.16.840.1.101.3.4.1.42'), asn1.octetString(iv))
+  return {
+    scheme: asn1.sequence(asn1.objectId('1.2.840.113549.1.5.13'), asn1.sequence(derivation, encryption)),
+    encrypted,
+  }
 }
 
 /**
@@ -145,8 +141,8 @@ export const publicKeyDer = (key: KeyObject): Buffer =>
 
 /** The key identifier of RFC 5280 §4.2.1.2 (1), in hexadecimal. SHA-1 only names the key here. */
 export function keyIdOf(key: KeyObject): string {
-  const [, subjectPublicKey] = childrenOf(decodeDer(publicKeyDer(key)))
-  return createHash('sha1').update(bitStringOf(subjectPublicKey)).digest('hex')
+  const [, subjectPublicKey] = asn1.childrenOf(asn1.decodeDer(publicKeyDer(key)))
+  return createHash('sha1').update(asn1.bitStringOf(subjectPublicKey)).digest('hex')
 }
 
 /**

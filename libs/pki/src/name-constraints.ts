@@ -3,17 +3,7 @@
  * certificate for other hosts, even if its key is stolen.
  */
 import { type AlternativeName, addressBytes, generalNameTags } from './alternative-names.ts'
-import {
-  type Asn1,
-  bytesOf,
-  childrenOf,
-  constructed,
-  explicitTag,
-  findTag,
-  primitive,
-  sequence,
-  tagOf,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 /** Domains, which include their subdomains, and CIDR ranges: `example.org`, `10.0.0.0/8`, `fd00::/8`. */
@@ -23,15 +13,17 @@ export type NameConstraints = {
   readonly excluded: readonly string[]
 }
 
-export function encodeNameConstraints({ permitted, excluded }: NameConstraints): Asn1 {
-  const subtrees = (number: number, names: readonly string[]): readonly Asn1[] =>
-    names.length === 0 ? [] : [constructed(explicitTag(number), ...names.map((name) => sequence(encodeSubtree(name))))]
-  return sequence(...subtrees(0, permitted), ...subtrees(1, excluded))
+export function encodeNameConstraints({ permitted, excluded }: NameConstraints): asn1.Asn1 {
+  const subtrees = (number: number, names: readonly string[]): readonly asn1.Asn1[] =>
+    names.length === 0
+      ? []
+      : [asn1.constructed(asn1.explicitTag(number), ...names.map((name) => asn1.sequence(encodeSubtree(name))))]
+  return asn1.sequence(...subtrees(0, permitted), ...subtrees(1, excluded))
 }
 
-function encodeSubtree(name: string): Asn1 {
+function encodeSubtree(name: string): asn1.Asn1 {
   if (/^[a-z0-9.-]*$/i.test(name) && addressBytes(name) === undefined)
-    return primitive(generalNameTags.dns, Buffer.from(name.toLowerCase()))
+    return asn1.primitive(generalNameTags.dns, Buffer.from(name.toLowerCase()))
   const [text = '', digits = ''] = name.split('/')
   const address = addressBytes(text)
   const prefix = Number(digits)
@@ -40,25 +32,28 @@ function encodeSubtree(name: string): Asn1 {
       hint: 'give limits like example.org, 10.0.0.0/8 or fd00::/8',
     })
   const mask = Buffer.from(address.map((_, index) => 0xff00 >> Math.min(Math.max(prefix - index * 8, 0), 8)))
-  return primitive(generalNameTags.ip, Buffer.concat([address.map((byte, index) => byte & (mask[index] ?? 0)), mask]))
+  return asn1.primitive(
+    generalNameTags.ip,
+    Buffer.concat([address.map((byte, index) => byte & (mask[index] ?? 0)), mask]),
+  )
 }
 
 /** Returns undefined if a constraint is on another name type than DNS or IP, which this file cannot evaluate. */
-export function decodeNameConstraints(value: Asn1): NameConstraints | undefined {
+export function decodeNameConstraints(value: asn1.Asn1): NameConstraints | undefined {
   const subtrees = (number: number): readonly (string | undefined)[] => {
-    const list = findTag(childrenOf(value), explicitTag(number))
-    return list === undefined ? [] : childrenOf(list, explicitTag(number)).map(decodeSubtree)
+    const list = asn1.findTag(asn1.childrenOf(value), asn1.explicitTag(number))
+    return list === undefined ? [] : asn1.childrenOf(list, asn1.explicitTag(number)).map(decodeSubtree)
   }
   const [permitted, excluded] = [subtrees(0), subtrees(1)]
   const isKnown = (limit: string | undefined): limit is string => limit !== undefined
   return permitted.every(isKnown) && excluded.every(isKnown) ? { permitted, excluded } : undefined
 }
 
-function decodeSubtree(value: Asn1): string | undefined {
-  const [base, ...distances] = childrenOf(value)
+function decodeSubtree(value: asn1.Asn1): string | undefined {
+  const [base, ...distances] = asn1.childrenOf(value)
   if (base === undefined || distances.length > 0) return undefined
-  const tag = tagOf(base)
-  const content = bytesOf(base, tag)
+  const tag = asn1.tagOf(base)
+  const content = asn1.bytesOf(base, tag)
   const name = content.toString('latin1')
   if (tag === generalNameTags.dns) return /^[\w.-]*$/.test(name) ? name : undefined
   const half = content.length / 2

@@ -3,21 +3,7 @@
  * assembled from node-forge's parts, because `forge.pkcs12.toPkcs12Asn1` takes only RSA keys.
  */
 import { createHmac, type KeyObject, randomBytes } from 'node:crypto'
-import {
-  type Asn1,
-  bmpString,
-  constructed,
-  encodeDer,
-  explicitTag,
-  implicitTag,
-  integer,
-  nullValue,
-  objectId,
-  octetString,
-  primitive,
-  sequence,
-  tags,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import type { Certificate } from './certificate.ts'
 import { PkiError } from './errors.ts'
 import { encryptKey, encryptPbes2 } from './key.ts'
@@ -48,41 +34,51 @@ export async function encodePkcs12({ key, certificates, name, passphrase }: Pkcs
       hint: 'choose one; it is asked for at the import',
     })
   const [holder] = certificates
-  const attributes = constructed(
-    tags.set,
-    attribute('1.2.840.113549.1.9.20', bmpString(name)),
+  const attributes = asn1.constructed(
+    asn1.tags.set,
+    attribute('1.2.840.113549.1.9.20', asn1.bmpString(name)),
     // localKeyId, by which an importer matches the certificate to the key.
-    attribute('1.2.840.113549.1.9.21', octetString(Buffer.from(holder?.fingerprint ?? '', 'hex'))),
+    attribute('1.2.840.113549.1.9.21', asn1.octetString(Buffer.from(holder?.fingerprint ?? '', 'hex'))),
   )
   const certificateBags = certificates.map((certificate) => {
-    const content = sequence(
-      objectId('1.2.840.113549.1.9.22.1'),
-      constructed(explicitTag(0), octetString(certificate.x509.raw)),
+    const content = asn1.sequence(
+      asn1.objectId('1.2.840.113549.1.9.22.1'),
+      asn1.constructed(asn1.explicitTag(0), asn1.octetString(certificate.x509.raw)),
     )
     return bag('1.2.840.113549.1.12.10.1.3', content, certificate === holder ? [attributes] : [])
   })
   const keyBag = bag('1.2.840.113549.1.12.10.1.2', encryptKey(key, passphrase), [attributes])
-  const content = sequence(encryptedContent(sequence(...certificateBags), passphrase), plainContent(sequence(keyBag)))
+  const content = asn1.sequence(
+    encryptedContent(asn1.sequence(...certificateBags), passphrase),
+    plainContent(asn1.sequence(keyBag)),
+  )
   const salt = randomBytes(16)
   const { derivePkcs12MacKey } = await import('./password-encryption.ts')
   const macKey = derivePkcs12MacKey(passphrase, salt, macIterations)
-  const sum = createHmac('sha256', macKey).update(encodeDer(content)).digest()
-  const sha256 = sequence(objectId('2.16.840.1.101.3.4.2.1'), nullValue())
-  const mac = sequence(sequence(sha256, octetString(sum)), octetString(salt), integer(macIterations))
-  return encodeDer(sequence(integer(3), plainContent(content), mac))
+  const sum = createHmac('sha256', macKey).update(asn1.encodeDer(content)).digest()
+  const sha256 = asn1.sequence(asn1.objectId('2.16.840.1.101.3.4.2.1'), asn1.nullValue())
+  const mac = asn1.sequence(
+    asn1.sequence(sha256, asn1.octetString(sum)),
+    asn1.octetString(salt),
+    asn1.integer(macIterations),
+  )
+  return asn1.encodeDer(asn1.sequence(asn1.integer(3), plainContent(content), mac))
 }
 
-const attribute = (identifier: string, value: Asn1): Asn1 =>
-  sequence(objectId(identifier), constructed(tags.set, value))
+const attribute = (identifier: string, value: asn1.Asn1): asn1.Asn1 =>
+  asn1.sequence(asn1.objectId(identifier), asn1.constructed(asn1.tags.set, value))
 
-const bag = (identifier: string, content: Asn1, attributes: readonly Asn1[]): Asn1 =>
-  sequence(objectId(identifier), constructed(explicitTag(0), content), ...attributes)
+const bag = (identifier: string, content: asn1.Asn1, attributes: readonly asn1.Asn1[]): asn1.Asn1 =>
+  asn1.sequence(asn1.objectId(identifier), asn1.constructed(asn1.explicitTag(0), content), ...attributes)
 
-const plainContent = (content: Asn1): Asn1 =>
-  sequence(objectId(data), constructed(explicitTag(0), octetString(encodeDer(content))))
+const plainContent = (content: asn1.Asn1): asn1.Asn1 =>
+  asn1.sequence(asn1.objectId(data), asn1.constructed(asn1.explicitTag(0), asn1.octetString(asn1.encodeDer(content))))
 
-function encryptedContent(content: Asn1, passphrase: string): Asn1 {
-  const { scheme, encrypted } = encryptPbes2(passphrase, encodeDer(content))
-  const info = sequence(objectId(data), scheme, primitive(implicitTag(0), encrypted))
-  return sequence(objectId(encryptedData), constructed(explicitTag(0), sequence(integer(0), info)))
+function encryptedContent(content: asn1.Asn1, passphrase: string): asn1.Asn1 {
+  const { scheme, encrypted } = encryptPbes2(passphrase, asn1.encodeDer(content))
+  const info = asn1.sequence(asn1.objectId(data), scheme, asn1.primitive(asn1.implicitTag(0), encrypted))
+  return asn1.sequence(
+    asn1.objectId(encryptedData),
+    asn1.constructed(asn1.explicitTag(0), asn1.sequence(asn1.integer(0), info)),
+  )
 }

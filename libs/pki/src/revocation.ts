@@ -1,17 +1,6 @@
 /** Certificate revocation lists, or CRLs (RFC 5280 §5). */
 
-import {
-  type Asn1,
-  childrenOf,
-  decodeDer,
-  encodeSequence,
-  explicitTag,
-  findTag,
-  integerOf,
-  tagOf,
-  tags,
-  timeOf,
-} from './asn1.ts'
+import * as asn1 from './asn1.ts'
 import { type Authority, authorityKeyIdOf } from './authority.ts'
 import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
@@ -103,32 +92,37 @@ export const isCrlIssuedBy = ({ encoded }: RevocationList, issuer: Certificate):
   encoded.issuer.equals(issuer.encoded.subject) && canSignCrls(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
 
 function decodeList(bytes: Buffer): RevocationList {
-  const { fields, signed } = decodeSigned(decodeDer(bytes))
+  const { fields, signed } = decodeSigned(asn1.decodeDer(bytes))
   // The version, an INTEGER, is optional.
-  const [, issuer, thisUpdate, ...optional] = fields.filter((field) => tagOf(field) !== tags.integer)
-  const nextUpdate = findTag(optional, tags.utcTime, tags.generalizedTime)
+  const [, issuer, thisUpdate, ...optional] = fields.filter((field) => asn1.tagOf(field) !== asn1.tags.integer)
+  const nextUpdate = asn1.findTag(optional, asn1.tags.utcTime, asn1.tags.generalizedTime)
   if (nextUpdate === undefined) throw malformed('the list does not say until when it is valid')
-  const [entries, extensions] = [findTag(optional, tags.sequence), findTag(optional, explicitTag(0))]
-  const { crlNumber = 0n, unknownCritical } = decodeExtensions(extensions && childrenOf(extensions, explicitTag(0))[0])
+  const [entries, extensions] = [
+    asn1.findTag(optional, asn1.tags.sequence),
+    asn1.findTag(optional, asn1.explicitTag(0)),
+  ]
+  const { crlNumber = 0n, unknownCritical } = decodeExtensions(
+    extensions && asn1.childrenOf(extensions, asn1.explicitTag(0))[0],
+  )
   // Delta CRLs and partitioned CRLs are marked by a critical extension. They must not be mistaken for complete ones.
   if (unknownCritical.length > 0) throw malformed('it is not a complete list')
   return {
     pem: renderPem('X509 CRL', bytes),
     issuer: decodeName(issuer),
     number: crlNumber,
-    thisUpdate: timeOf(thisUpdate),
-    nextUpdate: timeOf(nextUpdate),
-    revoked: new Map(entries === undefined ? [] : childrenOf(entries).map(decodeEntry)),
-    encoded: { issuer: encodeSequence(issuer), signed },
+    thisUpdate: asn1.timeOf(thisUpdate),
+    nextUpdate: asn1.timeOf(nextUpdate),
+    revoked: new Map(entries === undefined ? [] : asn1.childrenOf(entries).map(decodeEntry)),
+    encoded: { issuer: asn1.encodeSequence(issuer), signed },
   }
 }
 
-function decodeEntry(entry: Asn1): readonly [string, Revocation] {
-  const [serial, date, extensions] = childrenOf(entry)
+function decodeEntry(entry: asn1.Asn1): readonly [string, Revocation] {
+  const [serial, date, extensions] = asn1.childrenOf(entry)
   const { reasonCode } = decodeExtensions(extensions)
   const reasons = Object.keys(reasonCodes).filter(isRevocationReason)
   const reason = reasons.find((name) => reasonCodes[name] === reasonCode) ?? 'unspecified'
-  return [renderSerial(integerOf(serial)), { at: timeOf(date), reason }]
+  return [renderSerial(asn1.integerOf(serial)), { at: asn1.timeOf(date), reason }]
 }
 
 export const isRevocationReason = (text: string | undefined): text is RevocationReason =>

@@ -34,13 +34,7 @@ const checkpointSchema = v.object({
 
 export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 
-export type Checkpointer = {
-  readonly record: () => Checkpoint
-  /** Merges the change and writes it in the background. A write error is only logged. */
-  readonly update: (change: Partial<Omit<Checkpoint, 'machine' | 'bootId'>>) => void
-  /** Resolves when all updates so far are written. */
-  readonly flushed: () => Promise<void>
-}
+export type Checkpointer = Awaited<ReturnType<typeof openCheckpointer>>
 
 /** A checkpoint store in memory, which does not survive the process. */
 export function createVolatileRecordStore(): RecordStore {
@@ -57,7 +51,7 @@ export function createVolatileRecordStore(): RecordStore {
  * Loads the checkpoint of this boot, or begins an empty one. If the machine ID has changed, the launched units are kept
  * and only the revision of the machine key is dropped.
  */
-export async function openCheckpointer(store: RecordStore, here: MachineBoot, log: Logger): Promise<Checkpointer> {
+export async function openCheckpointer(store: RecordStore, here: MachineBoot, log: Logger) {
   const { machine, bootId } = here
   let record: Checkpoint = { machine, bootId, launched: {}, starting: [], orders: {}, kept: {} }
   try {
@@ -86,12 +80,14 @@ export async function openCheckpointer(store: RecordStore, here: MachineBoot, lo
     writing = undefined
   }
   return {
-    record: () => record,
-    update(change) {
+    record: (): Checkpoint => record,
+    /** Merges the change and writes it in the background. A write error is only logged. */
+    update(change: Partial<Omit<Checkpoint, 'machine' | 'bootId'>>): void {
       record = { ...record, ...change }
       isDirty = true
       writing ??= write()
     },
-    flushed: async () => await writing,
+    /** Resolves when all updates so far are written. */
+    flushed: async (): Promise<void> => await writing,
   }
 }

@@ -1,4 +1,5 @@
 /** Converts the registry's view and systemd's state into the input of `planMachine`. Pure. */
+
 import { type AgentState, type CurrentUnit, type MachineTarget, type Policy, targetUnits } from '@cluster/scheduler'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
@@ -22,8 +23,7 @@ export const mayBelongHere = (unit: RegistryUnit | undefined, ownId: string): bo
  */
 export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineInput, policy: Policy): MachineTarget {
   const effective = overlayMetadata(metadata, view.dynamicMetadata.get(id))
-  const units = []
-  for (const unit of view.units.values()) if (mayBelongHere(unit, id)) units.push(unit)
+  const units = [...view.units.values()].filter((unit) => mayBelongHere(unit, id))
   const own = { id, metadata: effective, isRegistered: view.machines.has(id) }
   return targetUnits({ machines: [], units }, own, policy)
 }

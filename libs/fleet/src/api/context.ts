@@ -39,13 +39,14 @@ export type ApiContext = {
   readonly isServing: () => boolean
   /** The error of the last failed attempt to register this machine; `undefined` if there is none. */
   readonly trouble: () => unknown
-  /** Renders the metrics in Prometheus' text format; `undefined` if metrics are off. */
+  /** Renders the metrics for `/metrics` in Prometheus' text format. Absent if metrics are off. */
   readonly metricsText?: (() => Promise<string>) | undefined
   /** The source of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
   readonly feed?: ChangeFeed | undefined
   readonly logs?: RemoteLogs | undefined
+  /** Lists the machines' certificates. Absent if they have none. */
   readonly certificates?: ListCertificates | undefined
-  /** Absent if the store is external, or is embedded without peers. */
+  /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
   /** The ID of this machine, if it is only an agent. Its callers are then limited to the agent's own rights. */
   readonly agent?: string | undefined

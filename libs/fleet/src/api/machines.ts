@@ -7,20 +7,13 @@ import { readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
-import { brakeWarning } from './brake.ts'
 import type { RouteHandler } from './context.ts'
-import { pageOf, requestedPage } from './pages.ts'
+import { pagedReply, sortedValues } from './pages.ts'
 import { fieldOf, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
-export const listMachines: RouteHandler<'listMachines'> = async ({ readView, tokenLimit }, { request, signal }) => {
-  const page = requestedPage(request.query, tokenLimit)
-  if (!page.ok) return page.error
-  const view = await readView(page.value, signal)
-  const machines = [...view.machines.values()].sort((one, other) => (one.id < other.id ? -1 : 1))
-  const { items, nextPageToken } = pageOf(machines, page.value, tokenLimit)
-  return customReply({ items: items.map(toFleetMachine), nextPageToken }, { headers: brakeWarning(view) })
-}
+export const listMachines: RouteHandler<'listMachines'> = (context, call) =>
+  pagedReply(context, call, ({ machines }) => sortedValues(machines), toFleetMachine)
 
 export function toFleetMachine({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine {
   const state = cordon && (cordon.drain ? 'draining' : 'cordoned')

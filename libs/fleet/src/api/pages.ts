@@ -2,14 +2,36 @@
  * Pagination of lists. Source: docs/rules/fleet.md §8 "Pages". Offsets wrap at 65,536 as in the original, unless the
  * list is so long that a client would then loop for ever (trap 51).
  */
+
 import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { type ErrorReply, errorReply } from './reply.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { brakeWarning } from './brake.ts'
+import type { ApiContext, RouteCall } from './context.ts'
+import { customReply, type ErrorReply, errorReply } from './reply.ts'
 
-export type PageOf<Item> = { readonly items: readonly Item[]; readonly nextPageToken: string | undefined }
+/**
+ * Replies with the page of a list that the request asks for.
+ *
+ * @param list all items of a view, in order
+ * @param convert applied only to the items on the page
+ */
+export async function pagedReply<Item, Listed>(
+  { readView, tokenLimit }: Pick<ApiContext, 'readView' | 'tokenLimit'>,
+  { request, signal }: RouteCall,
+  list: (view: ClusterView) => readonly Item[],
+  convert: (item: Item, view: ClusterView) => Listed,
+) {
+  const page = requestedPage(request.query, tokenLimit)
+  if (!page.ok) return page.error
+  const view = await readView(page.value, signal)
+  const { items, nextPageToken } = pageOf(list(view), page.value, tokenLimit)
+  const listed = items.map((item) => convert(item, view))
+  return customReply({ items: listed, nextPageToken }, { headers: brakeWarning(view) })
+}
 
 /** The page number in a query's `nextPageToken`, counted from 1; 1 if there is no token. */
-export function requestedPage(query: URLSearchParams, limit: number): Result<number, ErrorReply> {
+function requestedPage(query: URLSearchParams, limit: number): Result<number, ErrorReply> {
   const given = query.getAll('nextPageToken')
   if (given.length > 1) return err(errorReply(400, 'too many values for page token'))
   const [token] = given
@@ -19,7 +41,7 @@ export function requestedPage(query: URLSearchParams, limit: number): Result<num
 }
 
 /** Cuts out one page. As in the original, a page that is exactly full has a token even if no item follows. */
-export function pageOf<Item>(items: readonly Item[], page: number, limit: number): PageOf<Item> {
+function pageOf<Item>(items: readonly Item[], page: number, limit: number) {
   const wrap = (place: number): number => (items.length > 0xffff ? place : place & 0xffff)
   const start = wrap((page - 1) * limit)
   const end = wrap(start + limit)
@@ -30,3 +52,7 @@ export function pageOf<Item>(items: readonly Item[], page: number, limit: number
     nextPageToken: isFull ? encodePageToken({ limit, page: (page + 1) & 0xffff }) : undefined,
   }
 }
+
+/** The values of a map in the order of their keys. */
+export const sortedValues = <Value>(map: ReadonlyMap<string, Value>): readonly Value[] =>
+  [...map].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, value]) => value)

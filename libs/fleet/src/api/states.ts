@@ -1,11 +1,11 @@
 /** `state` and `state/N`. Source: docs/rules/fleet.md §8. */
+
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { type ClusterView, statesOf } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
-import { brakeWarning } from './brake.ts'
 import type { RouteHandler } from './context.ts'
-import { pageOf, requestedPage } from './pages.ts'
-import { customReply, errorReply } from './reply.ts'
+import { pagedReply } from './pages.ts'
+import { errorReply } from './reply.ts'
 
 /** All states, sorted by unit and then by machine. */
 const allStates = (view: ClusterView): readonly FleetUnitState[] =>
@@ -16,20 +16,16 @@ export const toFleetUnitState = (
   { machine, hash, loadState, activeState, subState, report }: UnitState,
 ): FleetUnitState => ({ name, machineId: machine, hash, loadState, activeState, subState, report })
 
-export const listStates: RouteHandler<'listStates'> = async (
-  { registry, readView, tokenLimit },
-  { input, request, signal },
-) => {
-  const page = requestedPage(request.query, tokenLimit)
-  if (!page.ok) return page.error
-  const { machineId: machine = '', unit = '' } = input
+export const listStates: RouteHandler<'listStates'> = ({ registry, readView, tokenLimit }, call) => {
+  const { machineId: machine = '', unit = '' } = call.input
   // Read only this unit's keys if possible: a waiting client polls several times a second, and a full read of a large
   // registry takes a second.
-  const view = (await registry.readStates(unit, signal)) ?? (await readView(page.value, signal))
-  const states = allStates(view).filter(
-    (state) => (machine === '' || state.machineId === machine) && (unit === '' || state.name === unit),
-  )
-  return customReply(pageOf(states, page.value, tokenLimit), { headers: brakeWarning(view) })
+  const read: typeof readView = async (page, signal) =>
+    (await registry.readStates(unit, signal)) ?? (await readView(page, signal))
+  const isWanted = ({ machineId, name }: FleetUnitState): boolean =>
+    (machine === '' || machineId === machine) && (unit === '' || name === unit)
+  const list = (view: ClusterView) => allStates(view).filter(isWanted)
+  return pagedReply({ readView: read, tokenLimit }, call, list, (state) => state)
 }
 
 /** For a global unit, returns the state on the machine with the smallest ID. */

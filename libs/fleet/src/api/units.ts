@@ -5,10 +5,9 @@ import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
 import { type ClusterView, currentStateOf, type RegistryUnit, statesOf } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import { brakeWarning } from './brake.ts'
 import type { Guard, RouteHandler } from './context.ts'
-import { pageOf, requestedPage } from './pages.ts'
-import { customReply, type ErrorReply, errorReply } from './reply.ts'
+import { pagedReply, sortedValues } from './pages.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
 
 export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist')
 
@@ -40,14 +39,9 @@ export function toFleetUnit(view: ClusterView, unit: RegistryUnit, at: 'list' | 
 const placeOf = (machineId: string, cameFrom: string | undefined): Pick<FleetUnit, 'machineId' | 'cameFrom'> =>
   cameFrom === undefined || cameFrom === machineId ? { machineId } : { machineId, cameFrom }
 
-export const listUnits: RouteHandler<'listUnits'> = async ({ readView, tokenLimit }, { request, signal }) => {
-  const page = requestedPage(request.query, tokenLimit)
-  if (!page.ok) return page.error
-  const view = await readView(page.value, signal)
-  const units = [...view.units.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
-  const { items, nextPageToken } = pageOf(units, page.value, tokenLimit)
-  const listed = items.map((unit) => toFleetUnit(view, unit, 'list', request.query))
-  return customReply({ items: listed, nextPageToken }, { headers: brakeWarning(view) })
+export const listUnits: RouteHandler<'listUnits'> = (context, call) => {
+  const convert = (unit: RegistryUnit, view: ClusterView) => toFleetUnit(view, unit, 'list', call.request.query)
+  return pagedReply(context, call, ({ units }) => sortedValues(units), convert)
 }
 
 /** Reads the view of one unit. A name that is too long is not looked up, because the store may refuse its key. */

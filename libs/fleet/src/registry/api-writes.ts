@@ -2,14 +2,16 @@
  * The API's writes to the registry. A change of several keys is ordered so that readers never see it half done. Source:
  * docs/rules/fleet.md §4, traps 2, 3, 7.
  */
+
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
 import type { RegistryOrder } from './cluster-view.ts'
-import { type AccessRules, type Cordon, decodeAccess, type StoredOrder } from './codec.ts'
+import { type AccessRules, type Cordon, decodeAccess, type JobObject, type StoredOrder } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
-export type UnitContent = { readonly name: string /** 40 hex digits. */; readonly hash: string; readonly text: string }
+/** A unit's name, its text, and the hash of that text. */
+export type UnitContent = JobObject & { readonly text: string }
 
 /** TTL of a brake release. The engine deletes it earlier, when no released machine has units left. */
 export const releaseTtlSeconds = 600
@@ -61,13 +63,8 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
      * the same key meanwhile.
      * @param before the order that the key is expected to hold
      */
-    giveOrder(
-      unit: string,
-      { machine, ...order }: RegistryOrder,
-      before: StoredOrder | undefined,
-      signal?: AbortSignal,
-    ) {
-      const key = keys.order(unit, machine)
+    giveOrder(unit: string, order: RegistryOrder, before: StoredOrder | undefined, signal?: AbortSignal) {
+      const key = keys.order(unit, order.machine)
       return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     },
     /**

@@ -1,26 +1,11 @@
 /** Typed reads and writes of the keys that `keys.ts` declares: `keys.cordon(machine).put({ drain: true })`. */
 
-import type { Conflict, Kv, Precondition, Revision } from '@cluster/kv'
-import type { Result } from '@cluster/prelude'
+import type { Kv, Precondition } from '@cluster/kv'
 import { compileKey, type PathArgs } from './key-path.ts'
-import { type KeyDeclaration, type KeyWriter, keyDeclarations, type RegistryKeys, type ValueOf } from './keys.ts'
+import { type Codec, type KeyWriter, keyDeclarations, type RegistryKeys, type ValueOf } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 
-type Written = Promise<Result<Revision, Conflict>>
-
-/** One key in the store. All methods throw the store's KvErrors. */
-type KeyHandle<Value> = {
-  /** `undefined` if the key is absent or its value cannot be decoded. */
-  readonly get: (signal?: AbortSignal) => Promise<Value | undefined>
-  readonly put: (value: Value, options?: Parameters<Kv['put']>[2]) => Written
-  readonly delete: (options?: Parameters<Kv['delete']>[1]) => Written
-  /** `put`, or `delete` for `undefined`. */
-  readonly set: (value: Value | undefined, options?: Parameters<Kv['delete']>[1]) => Written
-  /** Renews the TTL without waking any watcher. A conflict if the key is gone or has another value. */
-  readonly refresh: (value: Value, ttlSeconds: number, signal?: AbortSignal) => Written
-  /** The precondition that the key has this value, or is absent for `undefined`. */
-  readonly holds: (value: Value | undefined) => Precondition
-}
+type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 
 /** The kinds of keys that list `Writer` among their writers. */
 export type KeyClient<Writer extends KeyWriter> = {
@@ -34,25 +19,32 @@ export function createKeyClient<Writer extends KeyWriter>(kv: Kv, { prefix }: Ke
   const own = keyDeclarations.filter(([, { writers }]) => writers.includes(by))
   const handles = own.map(([name, { path, codec }]) => {
     const keyOf = compileKey(prefix, path)
-    return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec)]
+    // `KeyClient` takes each key's value type from the same declaration as this codec.
+    return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec as Codec<never>)]
   })
   return Object.fromEntries(handles)
 }
 
-function handleOf(kv: Kv, key: string, { encode, decode }: KeyDeclaration['codec']) {
+/** One key in the store. All methods throw the store's KvErrors. */
+function handleOf<Value>(kv: Kv, key: string, { encode, decode }: Codec<Value>) {
+  const holds = (value: Value | undefined): Precondition =>
+    value === undefined ? { kind: 'absent' } : { kind: 'value', value: encode(value) }
   return {
-    async get(signal?: AbortSignal) {
+    /** `undefined` if the key is absent or its value cannot be decoded. */
+    async get(signal?: AbortSignal): Promise<Value | undefined> {
       const entry = await kv.get(key, signal)
       const decoded = entry && decode(entry.value)
       return decoded?.ok ? decoded.value : undefined
     },
-    put: (value, options) => kv.put(key, encode(value), options),
-    delete: (options) => kv.delete(key, options),
-    set: (value, options) => (value === undefined ? kv.delete(key, options) : kv.put(key, encode(value), options)),
-    refresh(value, ttlSeconds, signal) {
-      const text = encode(value)
-      return kv.put(key, text, { isRefresh: true, onlyIf: { kind: 'value', value: text }, ttlSeconds, signal })
-    },
-    holds: (value) => (value === undefined ? { kind: 'absent' } : { kind: 'value', value: encode(value) }),
-  } satisfies Omit<KeyHandle<never>, 'get'> & Pick<KeyHandle<unknown>, 'get'>
+    put: (value: Value, options?: Parameters<Kv['put']>[2]) => kv.put(key, encode(value), options),
+    delete: (options?: Parameters<Kv['delete']>[1]) => kv.delete(key, options),
+    /** `put`, or `delete` for `undefined`. */
+    set: (value: Value | undefined, options?: Parameters<Kv['delete']>[1]) =>
+      value === undefined ? kv.delete(key, options) : kv.put(key, encode(value), options),
+    /** Renews the TTL without waking any watcher. A conflict if the key is gone or has another value. */
+    refresh: (value: Value, ttlSeconds: number, signal?: AbortSignal) =>
+      kv.put(key, encode(value), { isRefresh: true, onlyIf: holds(value), ttlSeconds, signal }),
+    /** The precondition that the key has this value, or is absent for `undefined`. */
+    holds,
+  }
 }

@@ -177,7 +177,12 @@ export function createClusterModel(
     hasMetadata: (entry, machine) => machines.meets(machine, entry.shape.metadata),
     move,
     store: stored.set,
-    apply: (change) => applyChange(change, stored.orphans, { putUnit, removeUnit, putMachine, removeMachine }),
+    apply(change) {
+      if (change.kind === 'put-unit') putUnit(stored.withOrphanTarget(change.unit))
+      else if (change.kind === 'remove-unit') removeUnit(change.unit)
+      else if (change.kind === 'put-machine') putMachine(change.machine)
+      else removeMachine(change.machine, change.mayBeAlive === true)
+    },
   }
 }
 
@@ -185,31 +190,4 @@ export function createClusterModel(
 function machinesWith(entry: UnitEntry, { inOrder }: MachineTable): readonly MachineEntry[] {
   if (entry.role === 'global') return inOrder.filter((machine) => machine.units.has(entry))
   return entry.liveMachine === undefined ? [] : [entry.liveMachine]
-}
-
-type ChangeHandlers = {
-  readonly putUnit: (unit: Unit) => void
-  readonly removeUnit: (name: string) => void
-  readonly putMachine: (machine: Machine) => void
-  readonly removeMachine: (id: string, mayBeAlive: boolean) => void
-}
-
-function applyChange(change: ClusterChange, orphans: Map<string, string>, handlers: ChangeHandlers): undefined {
-  switch (change.kind) {
-    case 'put-unit': {
-      // A new unit takes over an orphaned target of the same name.
-      const { unit } = change
-      const orphan = orphans.get(unit.name)
-      orphans.delete(unit.name)
-      return void handlers.putUnit(orphan === undefined ? unit : { ...unit, machine: unit.machine ?? orphan })
-    }
-    case 'remove-unit':
-      return void handlers.removeUnit(change.unit)
-    case 'put-machine':
-      return void handlers.putMachine(change.machine)
-    case 'remove-machine':
-      return void handlers.removeMachine(change.machine, change.mayBeAlive === true)
-    default:
-      return change satisfies never
-  }
 }

@@ -4,37 +4,15 @@
  */
 
 import { conflictBetween, type MachineEntry, replaceBetween, type UnitEntry } from './entries.ts'
-import { createPendingQueue, type PendingQueue } from './pending-queue.ts'
-import { createWorkQueue, type WorkQueue } from './work-queue.ts'
+import { createPendingQueue } from './pending-queue.ts'
+import { createWorkQueue } from './work-queue.ts'
 
-export type DirtyUnits = {
-  /** Scheduled units whose placement must be checked again. */
-  readonly review: WorkQueue
-  /** Units that may have a `Replaces=` relation with another unit on their machine. */
-  readonly replaced: WorkQueue
-  readonly waiting: PendingQueue
-  /** Replaced units that fitted on no other machine, with the versions of cluster and machine at that attempt. */
-  readonly stuck: Map<UnitEntry, string>
-  /** Increases when a unit leaves a machine, a possible peer arrives, or a machine joins or leaves. */
-  readonly version: () => number
-  /** Runs a trial that undoes its own moves, without marking any unit dirty. */
-  readonly untracked: <T>(attempt: () => T) => T
-}
+export type DirtyUnitsWriter = ReturnType<typeof createDirtyUnits>
 
-/** The methods through which the cluster model reports events. */
-export type DirtyUnitsWriter = DirtyUnits & {
-  /** A scheduled unit was given another machine in the draft, or none. */
-  readonly moved: (entry: UnitEntry, from: string | undefined) => void
-  readonly entered: (machine: MachineEntry, entry: UnitEntry) => void
-  readonly left: (machine: MachineEntry, entry: UnitEntry) => void
-  /** Makes this machine a candidate for pending units that name a unit on it in `MachineOf=`. */
-  readonly wakeFollowers: (followers: ReadonlySet<UnitEntry> | undefined, machine: MachineEntry) => void
-  /** A machine has joined or left. */
-  readonly machinesChanged: () => void
-  readonly forget: (entry: UnitEntry) => void
-}
+/** The queues without the methods through which the cluster model reports events. */
+export type DirtyUnits = Pick<DirtyUnitsWriter, 'review' | 'replaced' | 'waiting' | 'stuck' | 'version' | 'untracked'>
 
-export function createDirtyUnits(): DirtyUnitsWriter {
+export function createDirtyUnits() {
   const review = createWorkQueue()
   const replaced = createWorkQueue()
   const waiting = createPendingQueue()
@@ -42,29 +20,35 @@ export function createDirtyUnits(): DirtyUnitsWriter {
   let silence = 0
   let version = 0
 
-  const wakeFollowers: DirtyUnitsWriter['wakeFollowers'] = (followers, machine) => {
+  const wakeFollowers = (followers: ReadonlySet<UnitEntry> | undefined, machine: MachineEntry): void => {
     if (followers === undefined) return
     for (const follower of followers) if (follower.machine === undefined) waiting.wake(follower.shape, machine)
   }
 
   return {
+    /** Scheduled units whose placement must be checked again. */
     review,
+    /** Units that may have a `Replaces=` relation with another unit on their machine. */
     replaced,
     waiting,
+    /** Replaced units that fitted on no other machine, with the versions of cluster and machine at that attempt. */
     stuck,
-    version: () => version,
-    untracked(attempt) {
+    /** Increases when a unit leaves a machine, a possible peer arrives, or a machine joins or leaves. */
+    version: (): number => version,
+    /** Runs a trial that undoes its own moves, without marking any unit dirty. */
+    untracked<T>(attempt: () => T): T {
       silence++
       const result = attempt()
       silence--
       return result
     },
-    moved(entry, from) {
+    /** A scheduled unit was given another machine in the draft, or none. */
+    moved(entry: UnitEntry, from: string | undefined): void {
       if (silence > 0) return
       if (entry.machine === undefined && from !== undefined) waiting.add(entry)
       if (entry.machine !== undefined && from === undefined) waiting.remove(entry)
     },
-    entered(machine, entry) {
+    entered(machine: MachineEntry, entry: UnitEntry): void {
       if (silence > 0) return
       machine.version++
       if (entry.followers !== undefined || entry.isGlobal) version++
@@ -80,7 +64,7 @@ export function createDirtyUnits(): DirtyUnitsWriter {
         if (replaces || conflictBetween(entry, other) !== undefined) review.add(other)
       }
     },
-    left(machine, entry) {
+    left(machine: MachineEntry, entry: UnitEntry): void {
       if (silence > 0) return
       version++
       machine.version++
@@ -89,11 +73,13 @@ export function createDirtyUnits(): DirtyUnitsWriter {
       }
       waiting.wakeByDeparture(entry.shape, machine)
     },
+    /** Makes this machine a candidate for pending units that name a unit on it in `MachineOf=`. */
     wakeFollowers,
-    machinesChanged: () => {
+    /** A machine has joined or left. */
+    machinesChanged: (): void => {
       version++
     },
-    forget(entry) {
+    forget(entry: UnitEntry): void {
       review.delete(entry)
       replaced.delete(entry)
       stuck.delete(entry)

@@ -2,49 +2,22 @@
  * The placements in the registry, assuming that the last plan was carried out. Tracks the units that are on a lost
  * machine or on none.
  */
-import type { ClusterState } from '../model.ts'
+import type { ClusterState, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
-export type StoredPlacements = {
-  /** Targets of units that do not exist. */
-  readonly orphans: Map<string, string>
-  /** Global units that have a target. */
-  readonly targetedGlobals: ReadonlySet<UnitEntry>
-  /** IDs of machines that are not registered, but whose loss is not confirmed. */
-  readonly unconfirmed: ReadonlySet<string>
-  /** Whether an unregistered machine keeps its units because its loss is not confirmed (docs/rules/fleet.md trap 5). */
-  readonly mayBeAlive: (machine: string) => boolean
-  /** Units that should run and have no live machine, as of the last `observeUnits`. */
-  readonly unplaced: ReadonlySet<UnitEntry>
-  /** Updates `unplaced`. Returns the names that were added to it and removed from it, sorted. */
-  readonly updateUnplaced: () => { readonly newly: readonly string[]; readonly noLonger: readonly string[] }
-  /**
-   * Records every later change of a unit's machine in the given map, with the previous machine. `undefined` stops the
-   * recording.
-   */
-  readonly noteChanges: (notes: Map<UnitEntry, string | undefined> | undefined) => void
-}
-
-/** The methods through which the cluster model reports events. */
-export type StoredPlacementsWriter = StoredPlacements & {
-  readonly set: (entry: UnitEntry, machine: string | undefined) => void
-  readonly add: (entry: UnitEntry) => void
-  readonly remove: (entry: UnitEntry) => void
-  /** A machine has joined. @returns the units that were still assigned to it */
-  readonly machineCame: (id: string) => ReadonlySet<UnitEntry>
-  /** A machine has left. @returns all units that are still assigned to it, including `left` */
-  readonly machineWent: (id: string, left: readonly UnitEntry[], mayBeAlive: boolean) => ReadonlySet<UnitEntry>
-}
+/** The placements without the methods through which the cluster model reports events. */
+export type StoredPlacements = Omit<ReturnType<typeof createStoredPlacements>, WriteMethod>
+type WriteMethod = 'set' | 'add' | 'remove' | 'machineCame' | 'machineWent' | 'withOrphanTarget'
 
 export function createStoredPlacements(
   { orphanTargets = [], unconfirmedMachines = [] }: ClusterState,
   entries: readonly UnitEntry[],
   machines: MachineTable,
   policy: Policy,
-): StoredPlacementsWriter {
+) {
   const orphans = new Map(orphanTargets.map(({ unit, machine }) => [unit, machine]))
   const unconfirmed = new Set(unconfirmedMachines.filter((id) => machines.byId(id) === undefined))
   const targetedGlobals = new Set<UnitEntry>()
@@ -85,12 +58,18 @@ export function createStoredPlacements(
   }
 
   return {
+    /** Targets of units that do not exist. */
     orphans,
+    /** Global units that have a target. */
     targetedGlobals,
+    /** IDs of machines that are not registered, but whose loss is not confirmed. */
     unconfirmed,
-    mayBeAlive: (id) => policy.unconfirmedLoss === 'keep-units' && unconfirmed.has(id),
+    /** Whether an unregistered machine keeps its units because its loss is not confirmed (docs/rules/fleet.md trap 5). */
+    mayBeAlive: (id: string): boolean => policy.unconfirmedLoss === 'keep-units' && unconfirmed.has(id),
+    /** Units that should run and have no live machine, as of the last `updateUnplaced`. */
     unplaced,
-    updateUnplaced() {
+    /** Updates `unplaced`. Returns the names that were added to it and removed from it, sorted. */
+    updateUnplaced(): { readonly newly: readonly string[]; readonly noLonger: readonly string[] } {
       const newly: string[] = []
       const noLonger: string[] = []
       for (const entry of isUnplacedKnown ? toRecheck : entries) {
@@ -105,29 +84,41 @@ export function createStoredPlacements(
       isUnplacedKnown = true
       return { newly: newly.sort(compareText), noLonger: noLonger.sort(compareText) }
     },
-    noteChanges(given) {
+    /**
+     * Records every later change of a unit's machine in the given map, with the previous machine. `undefined` stops the
+     * recording.
+     */
+    noteChanges(given: Map<UnitEntry, string | undefined> | undefined): void {
       notes = given
     },
-    set(entry, id) {
+    set(entry: UnitEntry, id: string | undefined): void {
       if (notes !== undefined && !notes.has(entry)) notes.set(entry, entry.storedMachine)
       forget(entry)
       entry.storedMachine = id
       add(entry)
     },
+    /** A new unit takes over the orphaned target of its name, unless it names a machine itself. */
+    withOrphanTarget(unit: Unit): Unit {
+      const orphan = orphans.get(unit.name)
+      orphans.delete(unit.name)
+      return orphan === undefined ? unit : { ...unit, machine: unit.machine ?? orphan }
+    },
     add,
-    remove(entry) {
+    remove(entry: UnitEntry): void {
       forget(entry)
       toRecheck.delete(entry)
       if (unplaced.delete(entry)) goneUnplaced.add(entry.unit.name)
     },
-    machineCame(id) {
+    /** A machine has joined. @returns the units that were still assigned to it */
+    machineCame(id: string): ReadonlySet<UnitEntry> {
       unconfirmed.delete(id)
       const returned = away.get(id) ?? noEntries
       away.delete(id)
       for (const entry of returned) recheck(entry)
       return returned
     },
-    machineWent(id, left, mayBeAlive) {
+    /** A machine has left. @returns all units that are still assigned to it, including `left` */
+    machineWent(id: string, left: readonly UnitEntry[], mayBeAlive: boolean): ReadonlySet<UnitEntry> {
       if (mayBeAlive) unconfirmed.add(id)
       else unconfirmed.delete(id)
       if (left.length > 0) away.set(id, new Set(left))
