@@ -34,14 +34,14 @@ export const reportFormatFlag = choiceFlag({
 export const dayMs = 24 * 60 * 60 * 1000
 
 /** The NAME argument of a command. */
-export function nameIn(args: readonly string[]): string {
+export function nameArgument(args: readonly string[]): string {
   const [name] = args
   if (name === undefined) throw new PkiError('pki/invalid-name', 'One host name must be provided.')
   return name
 }
 
 /** The lifetime from `--days` and `--years` in milliseconds, or undefined if neither is given. */
-export function lifetimeIn({ flags, given }: Invocation<typeof lifetimeFlags>): number | undefined {
+export function lifetimeFromFlags({ flags, given }: Invocation<typeof lifetimeFlags>): number | undefined {
   if (!given.days && !given.years) return undefined
   const days = flags.days + flags.years * 365
   if (days <= 0) throw new PkiError('pki/not-allowed', `a certificate for ${days} days would never be valid`)
@@ -49,7 +49,7 @@ export function lifetimeIn({ flags, given }: Invocation<typeof lifetimeFlags>): 
 }
 
 /** The key type. `--key-bits` comes from etcd-ca, which made only RSA keys, so it implies RSA. */
-export function keyTypeIn({ flags, given }: Invocation<typeof keyFlags>): KeyType {
+export function keyTypeFromFlags({ flags, given }: Invocation<typeof keyFlags>): KeyType {
   const type = given.keyBits ? `rsa-${flags.keyBits}` : flags.keyType
   const known = keyTypes.find((name) => name === type)
   if (known === undefined)
@@ -64,11 +64,11 @@ export const alreadyExistsError = (what: string): PkiError =>
   new PkiError('pki/exists', `${what} has existed!`, { hint: 'choose another name or depot, or move the files away' })
 
 /** A subject with the country and organization from the flags, and `name` as the common name. */
-export function subjectIn(flags: FlagValues<typeof subjectFlags>, name: string): Subject {
+export function subjectFromFlags(flags: FlagValues<typeof subjectFlags>, name: string): Subject {
   const country = flags.country
   return [...(country === '' ? [] : ([['C', country]] as const)), ['O', flags.organization], ['CN', name]]
 }
 
 /** The common name of a new CA. The date and a random suffix keep CAs distinguishable. */
-export const authorityName = (now: Date): string =>
+export const newCaCommonName = (now: Date): string =>
   `root ${now.toISOString().slice(0, 10)} ${randomBytes(2).toString('hex')}`

@@ -9,7 +9,7 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import { Depot } from '@cluster/pki/files'
-import { type Passphrases, passphrasesFrom } from './passphrases.ts'
+import { createPassphrases, type Passphrases } from './passphrases.ts'
 
 export type Context = {
   readonly io: Io
@@ -31,16 +31,19 @@ export const command = <F extends Flags = Record<never, never>>(
   declaration: CommandDeclaration<Context, F>,
 ): Command<Context> => defineCommand({ usageExitCode: 1, ...declaration })
 
-export type Surroundings = {
+export type ProcessContext = {
   readonly io: Io
   readonly now: () => Date
   /** Prompts for a secret. Absent if stdin is not a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined
 }
 
-export const contextOf = ({ io, now, ask }: Surroundings, settings: FlagValues<typeof globalFlags>): Context => ({
+export const createCommandContext = (
+  { io, now, ask }: ProcessContext,
+  settings: FlagValues<typeof globalFlags>,
+): Context => ({
   io,
   now,
   depot: new Depot(settings.depotPath),
-  passphrases: passphrasesFrom(settings.passphraseFile, io.env, ask),
+  passphrases: createPassphrases(settings.passphraseFile, io.env, ask),
 })

@@ -7,11 +7,11 @@ import { isClusterError } from '@cluster/prelude'
 import type { Context } from './context.ts'
 
 /** Whether the argument is the URL of a server, whose certificate is then fetched. */
-export const isServer = (name: string): boolean => /^https:\/\//i.test(name)
+export const isServerUrl = (name: string): boolean => /^https:\/\//i.test(name)
 
 /** The certificate that the argument names, followed by the rest of its chain. */
 export async function resolveCertificateChain({ depot }: Context, name: string): Promise<Chain> {
-  if (isServer(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
+  if (isServerUrl(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
   if (name === 'ca') return [await depot.readAuthorityCertificate()]
   try {
     return [await depot.readCertificate(name), ...(await depot.readIntermediates())]

@@ -1,7 +1,7 @@
 /** cactl in this process: what it printed and how it ended. */
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { cactl } from '../src/cactl.ts'
-import { contextOf } from '../src/context.ts'
+import { createCommandContext } from '../src/context.ts'
 
 export type Outcome = { readonly exit: number; readonly stdout: string; readonly stderr: string }
 
@@ -22,6 +22,8 @@ export const cactlIn =
       return answers.shift() ?? ''
     }
     const surroundings = { io, now: () => now, ask: typed && ask }
-    const exit = await runCommandLine(cactl, args.split(' '), io, (settings) => contextOf(surroundings, settings))
+    const exit = await runCommandLine(cactl, args.split(' '), io, (settings) =>
+      createCommandContext(surroundings, settings),
+    )
     return { exit, ...io.written }
   }

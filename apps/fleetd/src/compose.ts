@@ -17,7 +17,7 @@ import { readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
-import { brakeOf, type FleetdConfig, probeMsOf } from './config.ts'
+import { brakePolicyOf, type FleetdConfig, watchProbeIntervalMs } from './config.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
@@ -77,7 +77,7 @@ export async function composeFleetd(
       isAgent,
       agentView: config.agentView,
       tokenLimit: config.tokenLimit,
-      brake: brakeOf(config),
+      brake: brakePolicyOf(config),
       drainOnStop: config.drainOnStop,
     },
     isRestarting,
@@ -174,7 +174,7 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     password: config.etcdPassword.reveal(),
     tls,
     requestTimeoutMs: config.etcdRequestTimeout * 1000,
-    probeMs: probeMsOf(config),
+    probeMs: watchProbeIntervalMs(config),
     clock: systemClock,
     random: systemRandom,
     log,

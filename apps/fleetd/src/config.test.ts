@@ -1,7 +1,14 @@
 import { readConfig } from '@cluster/daemon'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
-import { brakeOf, checkConfig, declaration, type FleetdConfig, ineffectiveOptionWarnings, probeMsOf } from './config.ts'
+import {
+  brakePolicyOf,
+  checkConfig,
+  declaration,
+  type FleetdConfig,
+  ineffectiveOptionWarnings,
+  watchProbeIntervalMs,
+} from './config.ts'
 
 const read = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<FleetdConfig> => {
   // A file that is not there, so that the machine's own configuration plays no part.
@@ -33,20 +40,20 @@ describe('the configuration', () => {
   })
 
   it('has the brake of the planner, with another share or window, or none', async () => {
-    expect(brakeOf(await read([]))).toEqual(defaultBrakePolicy)
-    expect(brakeOf(await read(['--brake-share=0.5', '--brake-window=5m']))).toEqual({
+    expect(brakePolicyOf(await read([]))).toEqual(defaultBrakePolicy)
+    expect(brakePolicyOf(await read(['--brake-share=0.5', '--brake-window=5m']))).toEqual({
       movedShareMax: 0.5,
       windowMs: 300_000,
       freeLosses: 1,
     })
-    expect(brakeOf(await read([], { FLEET_BRAKE: 'false' }))).toBe('off')
+    expect(brakePolicyOf(await read([], { FLEET_BRAKE: 'false' }))).toBe('off')
     await expect(read(['--brake-share=1.5'])).rejects.toMatchObject({ code: 'daemon/bad-config' })
   })
 
   it('notices a lost member of the store as quickly with the long TTL of fleet 1.0', async () => {
-    expect(probeMsOf(await read([]))).toBe(2167)
-    expect(probeMsOf(await read(['--agent-ttl=30s']))).toBe(2167)
-    expect(probeMsOf(await read(['--agent-ttl=3s']))).toBe(1500)
+    expect(watchProbeIntervalMs(await read([]))).toBe(2167)
+    expect(watchProbeIntervalMs(await read(['--agent-ttl=30s']))).toBe(2167)
+    expect(watchProbeIntervalMs(await read(['--agent-ttl=3s']))).toBe(1500)
   })
 
   it.each([
@@ -95,7 +102,7 @@ describe('the configuration', () => {
     await expect(read(argv)).rejects.toThrow(words)
   })
 
-  it('says what is given and does nothing', async () => {
+  it('warns about options that have no effect', async () => {
     expect(ineffectiveOptionWarnings(await read([]))).toEqual([])
     expect(ineffectiveOptionWarnings(await read(['--enable-grpc', '--verify-units']))).toHaveLength(2)
   })
@@ -111,7 +118,7 @@ describe('the configuration', () => {
     expect(ineffectiveOptionWarnings(other)).toEqual([])
   })
 
-  it('keeps one store, here or elsewhere', async () => {
+  it('refuses an embedded store together with an external one', async () => {
     await check(['--store-dir=/tmp/store', '--store-listen=127.0.0.1:2379'])
     await expect(check(['--store-dir=/s'], { FLEET_ETCD_SERVERS: 'http://a:2379' })).rejects.toThrow(
       'store_dir (flag --store-dir) and etcd_servers (environment FLEET_ETCD_SERVERS) cannot be used together',

@@ -231,14 +231,14 @@ export const badConfig = (message: string, hint?: string) => new DaemonError('da
  * the probe comes slightly later. The interval is capped, because with a long TTL fleetd would miss unit changes until
  * the next heartbeat.
  */
-export const probeMsOf = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
+export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
   Math.round(Math.min(agentTtl, 5000) / 3) + 500
 
 /**
  * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
  * means exactly one third.
  */
-export function brakeOf(config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>): BrakePolicy | 'off' {
+export function brakePolicyOf(config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>): BrakePolicy | 'off' {
   const { brake, brakeShare, brakeWindow } = config
   if (!brake) return 'off'
   const isThird = brakeShare === options.brakeShare.default

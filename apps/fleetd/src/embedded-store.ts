@@ -13,15 +13,15 @@ import { createAgentGate } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
-  browserAccessOf,
   chooseStoreListener,
+  type FleetdContext,
+  hostHeaderPolicyOf,
   listenerTls,
   parseListener,
-  type Wiring,
 } from './listeners.ts'
-import { choosePeer, membershipOf, persistPeerUrls, type StorePeers, withFleetdHint } from './store-peers.ts'
+import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
 
-export type EmbeddedStoreOptions = Wiring & {
+export type EmbeddedStoreOptions = FleetdContext & {
   readonly machine: string
   /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
@@ -61,12 +61,12 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   // Avoid an unhandled rejection before the caller awaits `failed`.
   failed.catch(() => undefined)
   const waiting = { log, clock, signal }
-  const { member, peerPort } = peers === undefined ? {} : await membershipOf(directory, name, peers, waiting)
+  const { member, peerPort } = peers === undefined ? {} : await resolveMembership(directory, name, peers, waiting)
   const store = await openStore({
     dir: directory,
     serve: listen,
     tls,
-    access: browserAccessOf(config),
+    access: hostHeaderPolicyOf(config),
     gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix: defaultNetworkPrefix, clock, audit }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
@@ -96,7 +96,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
  * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
  */
 async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
-  const chosen = choosePeer(config)
+  const chosen = findOwnPeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
   const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))

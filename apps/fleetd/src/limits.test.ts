@@ -8,7 +8,7 @@ import { expect, it } from 'vitest'
 const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
 const size = (length: number): string => (length >= 2 ** 20 ? `${length / 2 ** 20} MiB` : `${length / 1024} KiB`)
 
-it('the limits of what is read of the store stand in the operating guide', () => {
+it('the operating guide lists the size limits of registry values', () => {
   const [, table = ''] = /^\| What fleetd and flanneld read from the store .*\n\|.*\n((?:\|.*\n)*)/m.exec(guide) ?? []
   const rows = table.trimEnd().split('\n')
   expect(rows.map((row) => row.split(' | ')[1])).toEqual([

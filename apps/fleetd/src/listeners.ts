@@ -19,7 +19,10 @@ import type { Logger } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
 
 /** The shutdown hooks and logs that all parts of the daemon share. */
-export type Wiring = DaemonContext & { readonly log: Logger; readonly audit: ((entry: AuditEntry) => void) | undefined }
+export type FleetdContext = DaemonContext & {
+  readonly log: Logger
+  readonly audit: ((entry: AuditEntry) => void) | undefined
+}
 
 const defaultListener: ListenAddress = { kind: 'unix', path: '/run/fleet.sock', mode: 0o660 }
 
@@ -94,7 +97,7 @@ const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =
   )
 
 /** The Host header check of all listeners. No cross-origin browser requests are allowed. */
-export const browserAccessOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
+export const hostHeaderPolicyOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
   settings: { hosts: 'host_whitelist' },
@@ -118,7 +121,7 @@ export async function serveApi(
   api: Handler,
   listeners: readonly FleetdListener[],
   config: FleetdConfig & Pick<ServerTls, 'clientAuth'>,
-  { onClose, log }: Wiring,
+  { onClose, log }: FleetdContext,
 ): Promise<void> {
   if (listeners.some(({ isSecure }) => isSecure)) {
     const files = { certFile: config.apiCertfile, keyFile: config.apiKeyfile }
@@ -126,7 +129,7 @@ export async function serveApi(
   }
   for (const { isSecure, ...listen } of listeners) {
     const tls = isSecure && (await listenerTls(config, { clientAuth: config.clientAuth }))
-    const listener = await serve(api, { listen, tls, access: browserAccessOf(config), log })
+    const listener = await serve(api, { listen, tls, access: hostHeaderPolicyOf(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }

@@ -3,7 +3,7 @@ import { identityOf } from '@cluster/kv-server'
 import { silentLogger } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { expect, it } from 'vitest'
-import { choosePeer, membershipOf } from './store-peers.ts'
+import { findOwnPeer, resolveMembership } from './store-peers.ts'
 
 const peers = ['10.0.0.1:2380', 'https://10.0.0.2:2380', '[fd00::3]:2380']
 const urls = ['http://10.0.0.1:2380', 'https://10.0.0.2:2380', 'http://[fd00::3]:2380']
@@ -14,7 +14,7 @@ it.each([
   ['one in brackets', '', ['fd00::3'], urls[2]],
   ['peer_address', '10.0.0.1:2380', ['127.0.0.1'], urls[0]],
 ])('a fleetd finds itself among its peers by %s', (_, peerAddress, addresses, own) => {
-  expect(choosePeer({ peers, peerAddress }, addresses)).toEqual({ own, urls })
+  expect(findOwnPeer({ peers, peerAddress }, addresses)).toEqual({ own, urls })
 })
 
 it.each([
@@ -22,7 +22,7 @@ it.each([
   ['not 10.0.0.9:2380', '10.0.0.9:2380', ['10.0.0.1']],
   ['http://10.0.0.1:2380 and https://10.0.0.2:2380 are', '', ['10.0.0.1', '10.0.0.2']],
 ])('or says what is wrong: %s', (words, peerAddress, addresses) => {
-  expect(() => choosePeer({ peers, peerAddress }, addresses)).toThrow(words)
+  expect(() => findOwnPeer({ peers, peerAddress }, addresses)).toThrow(words)
 })
 
 it('bootstrapping members can start one after the other without waiting for each other', async () => {
@@ -40,7 +40,7 @@ it('bootstrapping members can start one after the other without waiting for each
       answer.setHeader('X-Etcd-Cluster-Id', ids[0]?.clusterId ?? '').end(`[${members.join()}]`),
     )
     await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
-    const { member } = await membershipOf(
+    const { member } = await resolveMembership(
       '/nowhere',
       'second',
       { own, urls: found, listen, tls: undefined, onlyJoins: false },
@@ -60,7 +60,7 @@ it('a joining member waits while its peers are down, list its old identity, or d
   await using server = createServer((_, answer) => answer.setHeader('X-Etcd-Cluster-Id', '7').end(answers.shift()))
   await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
   const hints: unknown[] = []
-  const { member } = await membershipOf(
+  const { member } = await resolveMembership(
     '/nowhere',
     'second',
     {

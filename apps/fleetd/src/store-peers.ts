@@ -39,7 +39,7 @@ const urlOf = (peer: string): string => (/^https?:/.test(peer) ? peer.replace(/\
  * @param addresses the IP addresses of this machine
  * @throws DaemonError `daemon/bad-config`
  */
-export function choosePeer(
+export function findOwnPeer(
   { peers, peerAddress }: { readonly peers: readonly string[]; readonly peerAddress: string },
   addresses: readonly string[] = ownAddresses(),
 ): { readonly own: string; readonly urls: readonly string[] } {
@@ -58,7 +58,7 @@ const ownAddresses = (): readonly string[] =>
   Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address))
 
 /** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
-export async function membershipOf(
+export async function resolveMembership(
   directory: string,
   name: string,
   peers: StorePeers,

@@ -10,11 +10,11 @@ import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
 import { badConfig, type FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
-  browserAccessOf,
   chooseStoreListener,
+  type FleetdContext,
+  hostHeaderPolicyOf,
   listenerTls,
   parseListener,
-  type Wiring,
 } from './listeners.ts'
 
 /** Fills in the TLS file options that are not set with the files in `trust_dir`. */
@@ -34,7 +34,7 @@ export function withTrustFiles(config: FleetdConfig): FleetdConfig {
  *
  * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
  */
-export async function openTrust(config: FleetdConfig, machine: string, wiring: Wiring) {
+export async function openTrust(config: FleetdConfig, machine: string, wiring: FleetdContext) {
   const common = { machine, lifetimeMs: config.certificateLife, clock }
   const options = { ...common, random, log: wiring.log }
   const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
@@ -54,7 +54,11 @@ export async function openTrust(config: FleetdConfig, machine: string, wiring: W
   }
 }
 
-async function serveJoins(config: FleetdConfig, { authority, storage }: TrustManager, wiring: Wiring): Promise<void> {
+async function serveJoins(
+  config: FleetdConfig,
+  { authority, storage }: TrustManager,
+  wiring: FleetdContext,
+): Promise<void> {
   const { audit, onClose, log } = wiring
   const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
   if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
@@ -62,7 +66,7 @@ async function serveJoins(config: FleetdConfig, { authority, storage }: TrustMan
   const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
   const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
   const tls = await listenerTls(config, { clientAuth: 'none' })
-  const listener = await serve(handler, { listen, tls, access: browserAccessOf(config), log })
+  const listener = await serve(handler, { listen, tls, access: hostHeaderPolicyOf(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
 }

@@ -139,7 +139,8 @@ describe('the user root', () => {
 
   it('has it once', () => expect(withRootRole({ ...root, roles: ['root', 'x'] }).roles).toEqual(['root', 'x']))
 
-  it('is the only one who has it so', () => expect(withRootRole({ ...root, name: 'bob' }).roles).toEqual(['x']))
+  it('is the only user who gets the role root implicitly', () =>
+    expect(withRootRole({ ...root, name: 'bob' }).roles).toEqual(['x']))
 
   it('has a role that covers every key but the bare root', () => expect(rootRole.permissions.read).toEqual(['/*']))
 })

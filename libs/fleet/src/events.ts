@@ -13,7 +13,7 @@ import {
 import type { ClusterTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
-export type FleetEvents = ReturnType<typeof createEvents>
+export type FleetEvents = ReturnType<typeof createFleetEvents>
 
 /** Log lines of one kind per ten minutes; further ones are only counted. */
 const unitLinesMax = 20
@@ -27,7 +27,7 @@ const errorFields = (error: unknown) => ({
  * Creates the logging and metrics functions. Metric names of fleet 1.0 are kept for existing dashboards; new ones end
  * in their unit.
  */
-export function createEvents(log: Logger, meter: Meter, clock: Clock) {
+export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const leaderStart = meter.gauge('fleet_engine_leader_start_time', 'When this machine became leader, 0 if it is not')
   const tasks = meter.counter('fleet_engine_task_count_total', 'Tasks of the engine', ['type'])
   const taskFailures = meter.counter('fleet_engine_task_failure_count_total', 'Tasks that bounced', ['type'])
@@ -74,10 +74,8 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock) {
     heartbeatFailed: failure('heartbeat failed', () => beats.add()),
     claimFailed(error: unknown, fields: { unit: string }): void {
       if (store.failed(error)) return
-      tell('claim', (all) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all), {
-        ...fields,
-        ...errorFields(error),
-      })
+      const warn = (all: LogFields) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all)
+      tell('claim', warn, { ...fields, ...errorFields(error) })
     },
     permitEnded: (fields: { unit: string }): void =>
       log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
@@ -117,7 +115,7 @@ export function createEvents(log: Logger, meter: Meter, clock: Clock) {
     brakeHolds(
       { text, machines, units }: { text: string; machines: readonly string[]; units: number },
       isNews: boolean,
-    ): void {
+    ) {
       brakeUnits.set(units)
       if (!isNews) return
       log.error(`the brake holds: ${text}`, {

@@ -14,10 +14,10 @@ import { createRegistration } from './agent/registration.ts'
 import { createRuntimeCache } from './agent/runtime-cache.ts'
 import { createRegistryLogins } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
-import { type ApiOptions, alwaysAnswered, createApi } from './api/router.ts'
+import { type ApiOptions, createApi, pathsServedWithoutStore } from './api/router.ts'
 import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
-import { createEvents } from './events.ts'
+import { createFleetEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
@@ -136,7 +136,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const ttlMs = config.agentTtlSeconds * 1000
   const keyspace = createKeyspace(config.prefix)
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
-  const events = createEvents(log, meter, clock)
+  const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createRuntimeCache(units, clock, runtimeCacheMaxAgeMs)
   /** Retries until systemd answers: if a running unit were missing from the slice, the agent would unload it. */
@@ -201,7 +201,7 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
   return async (request) => {
     const untilMs = clock.monotonicMs() + joinTimeoutMs
     const isJoining = (): boolean => registration.registrationStatus() === 'joining' && clock.monotonicMs() < untilMs
-    while (!alwaysAnswered.includes(request.path) && isJoining() && !request.signal.aborted)
+    while (!pathsServedWithoutStore.includes(request.path) && isJoining() && !request.signal.aborted)
       await clock.sleep(50, request.signal)
     return await answer(request)
   }

@@ -4,7 +4,7 @@ import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/p
 import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createChangeBuffer } from './engine/change-buffer.ts'
-import { createEvents } from './events.ts'
+import { createFleetEvents } from './events.ts'
 import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
 import { encodeLease, encodeMachine } from './registry/codec.ts'
 import { createKeyspace } from './registry/keyspace.ts'
@@ -16,7 +16,7 @@ const observe = (kv: Kv, clock: ManualClock, log: Logger = silentLogger): Observ
     keyspace: createKeyspace('/f'),
     machine: 'self',
     health: createStoreHealth(clock.monotonicMs, 4500),
-    events: createEvents(log, silentMeter, clock),
+    events: createFleetEvents(log, silentMeter, clock),
     clock,
     random: seededRandom(1),
     log,
@@ -24,7 +24,7 @@ const observe = (kv: Kv, clock: ManualClock, log: Logger = silentLogger): Observ
     stallTimeoutMs: 6000,
   })
 
-it('a burst of own writes that all come back, each late, is no sign of a loose watch; one that stays away is', async () => {
+it('a burst of writes that arrive late does not count as a stalled watch, but a write that never arrives does', async () => {
   const clock = createManualClock()
   await using store = createModelKv({ clock })
   const kv: Kv = {
@@ -93,7 +93,7 @@ it('a registry that takes long to read is read to its end, whatever this machine
   await ended
 })
 
-it('a large registry is read with pauses; until it is read the view before stands, and tells what differs only then', async () => {
+it('a large registry is read with yields, and the previous view stays until the read is complete', async () => {
   const clock = createManualClock()
   await using store = createModelKv({ clock })
   const keyspace = createKeyspace('/f')
@@ -140,7 +140,7 @@ it('a large registry is read with pauses; until it is read the view before stand
   await ended
 })
 
-it('asks of the leader whether it has expired, and as the leader of everybody', async () => {
+it("a follower asks only whether the leader's key has expired, and the leader asks for every machine", async () => {
   const clock = createManualClock()
   await using store = createModelKv({ clock })
   const keyspace = createKeyspace('/f')

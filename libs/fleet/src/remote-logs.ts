@@ -10,7 +10,7 @@ import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import type { ControllerContext } from './controller.ts'
 import { FleetError } from './errors.ts'
-import { countField, goStruct, lenient, lineField, parseStored } from './registry/stored-value.ts'
+import { absentIfInvalid, anyCaseObject, countField, lineField, parseStored } from './registry/stored-value.ts'
 
 export type LogQuery = {
   readonly unit: string
@@ -41,7 +41,7 @@ const answersAtOnceMax = 8
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
 
-const querySchema = goStruct({ unit: lineField, lines: countField, afterMs: lenient(v.number()) })
+const querySchema = anyCaseObject({ unit: lineField, lines: countField, afterMs: absentIfInvalid(v.number()) })
 
 const logLineSchema = v.object({
   timeMs: v.fallback(v.number(), 0),
@@ -51,8 +51,8 @@ const logLineSchema = v.object({
   priority: v.optional(countField),
 })
 /** The reply is untrusted, like every value in the store. */
-const answerSchema = goStruct({
-  lines: lenient(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
+const answerSchema = anyCaseObject({
+  lines: absentIfInvalid(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
   problem: lineField,
 })
 

@@ -18,5 +18,4 @@ it('a run of successes begins with the first, and begins anew after a failure or
   expect(health.healthySinceMs()).toBeUndefined()
   health.succeeded()
   expect(health.healthySinceMs()).toBe(20_000)
-  expect(health.lastSuccessMs()).toBe(20_000)
 })

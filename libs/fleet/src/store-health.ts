@@ -28,7 +28,5 @@ export function createStoreHealth(nowMs: () => number, gapMaxMs: number) {
       const isSilent = lastSuccessMs === undefined || nowMs() - lastSuccessMs > gapMaxMs
       return isSilent ? undefined : healthySinceMs
     },
-    /** Time of the last successful request; `undefined` before the first. */
-    lastSuccessMs: (): number | undefined => lastSuccessMs,
   }
 }

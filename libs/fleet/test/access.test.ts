@@ -53,7 +53,7 @@ async function ask(peer: HttpPeer, method: string, path: string, body?: unknown,
 }
 
 describe('access', () => {
-  it('of an operator does not reach content, but for instances of a template', async () => {
+  it('of an operator excludes unit content, except for instances of a template', async () => {
     const unit = { options: optionsOf(service()), desiredState: 'launched' }
     const evil = { options: optionsOf(service('Global=true')), desiredState: 'launched' }
     const webster = named('webster')
@@ -70,7 +70,7 @@ describe('access', () => {
     expect((await ask(named('dora'), 'DELETE', 'units/new.service')).status).toBe(204)
   })
 
-  it('of the fleetd on a machine is reading, and that machine', async () => {
+  it("of a machine's fleetd covers reads and that machine", async () => {
     expect((await ask(agent(idOf(0)), 'GET', 'units')).status).toBe(200)
     expect((await ask(agent(idOf(0)), 'PUT', `cordons/${idOf(0)}`, {})).status).toBe(204)
     expect((await ask(agent(idOf(0)), 'DELETE', `cordons/${idOf(0)}`)).status).toBe(204)
@@ -78,7 +78,7 @@ describe('access', () => {
     expect((await ask(agent(idOf(0)), 'PUT', 'access', { on: false })).status).toBe(403)
   })
 
-  it('comes with a token, which only its last holder has', async () => {
+  it('is granted by a token, and a new token replaces the old one', async () => {
     const before = (await cluster.ask('PUT', '/fleet/v1/access/vera', { token: true })).json['token']
     const { token } = (await cluster.ask('PUT', '/fleet/v1/access/vera', { token: true })).json
     const basic = (name: string): string => `Basic ${Buffer.from(`${name}:${token}`).toString('base64')}`
@@ -114,7 +114,7 @@ describe('access', () => {
     expect(await stored('/_coreos.com/fleet-passwords')).toBe('[]')
   })
 
-  it('is held up after ten failed logins, but not with a right token', async () => {
+  it('is rate-limited after ten failed logins, except with a valid token', async () => {
     const { token } = (await cluster.ask('PUT', '/fleet/v1/access/vera', { token: true })).json
     const login = (header: string): Promise<Answer> =>
       ask({ kind: 'tcp', address: '10.6.6.6', port: 1, isSecure: true }, 'GET', 'units', undefined, header)
@@ -143,7 +143,7 @@ describe('access', () => {
     expect(isOver).toBe(true)
   })
 
-  it('is not limited until somebody says so, but for those whom nobody knows', async () => {
+  it('is unrestricted until it is switched on, except for unauthenticated clients', async () => {
     await cluster.ask('PUT', '/fleet/v1/access', { on: false })
     expect((await ask(named('stranger'), 'PUT', 'units/db.service', { desiredState: 'launched' })).status).toBe(204)
     expect((await ask(over(undefined, false), 'GET', 'units')).status).toBe(200)
@@ -152,7 +152,7 @@ describe('access', () => {
     await cluster.ask('PUT', '/fleet/v1/access', { on: true })
   })
 
-  it('is written down: changes, refusals, and what failed but may have been done', async () => {
+  it('is audited: changes, denials, and failures that may have changed the store', async () => {
     const { audited, kv } = cluster.machine(0)
     audited.length = 0
     const path = `/fleet/v1/cordons/${idOf(0)}`
@@ -170,7 +170,7 @@ describe('access', () => {
     ])
   })
 
-  it('is written down with what was wanted', async () => {
+  it('is audited with the requested change', async () => {
     await cluster.ask('PUT', '/fleet/v1/units/db.service', { desiredState: 'loaded' })
     await cluster.ask('PUT', '/fleet/v1/access/otto', { roles: ['operator'], token: true })
     expect(cluster.machine(0).audited.slice(-2)).toMatchObject([
@@ -179,7 +179,7 @@ describe('access', () => {
     ])
   })
 
-  it('refuses roles that are none', async () => {
+  it('refuses unknown roles', async () => {
     const refused = await cluster.ask('PUT', '/fleet/v1/access/eve', { roles: ['root'] })
     expect(refused).toMatchObject({ status: 400 })
     expect(refused.text).toContain('there is no role')

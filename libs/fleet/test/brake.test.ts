@@ -39,7 +39,7 @@ const brake = async (cluster: TestCluster, asked = cluster.machine(0)) =>
 
 const half = [5, 6, 7, 8, 9]
 
-it('units of machines that vanish together stay, but for a third of all; everything else goes on', async () => {
+it('the brake holds the units of machines that vanish together, and other scheduling continues', async () => {
   const cluster = await start()
   expect(running(cluster)).toBe(20)
   await lose(cluster, half)
@@ -119,7 +119,7 @@ it('a release is over for a machine that came back, while it goes on for the oth
   expect((await cluster.keys()).filter((key) => key.startsWith('brake/'))).toEqual([])
 })
 
-it('what an engine held back long ago is not told of any more when nothing is left of it', async () => {
+it('a stale brake record is not reported once it holds no unit', async () => {
   const cluster = await startCluster({ size: 3, config: { engineDisabled: true } })
   clusters.push(cluster)
   await cluster.store.put('/_coreos.com/fleet/brake/held', '{"lostMachines":["gone"],"wouldMove":3}')

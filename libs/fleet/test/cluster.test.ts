@@ -256,7 +256,7 @@ describe('a machine', () => {
     expect(cluster.runsOn('a.service')).toHaveLength(1)
   })
 
-  it('whose fleetd restarts knows its last beat also without its record', async () => {
+  it('whose fleetd restarts recognises its last heartbeat even without a checkpoint', async () => {
     const cluster = await start()
     const machine = cluster.machine(1)
     await machine.stopForRestart()
@@ -441,7 +441,7 @@ describe('a unit that systemd refuses', () => {
     expect(cluster.runsOn('bad.service')).toEqual([0])
   })
 
-  it('that stops slowly holds up nobody', async () => {
+  it('that stops slowly does not delay other units', async () => {
     const cluster = await start({ size: 1 })
     await cluster.put('slow.service', service())
     await cluster.clock.advance(10)

@@ -48,7 +48,7 @@ it('a cordoned machine keeps what it has and gets nothing more, also after it wa
   expect((await cluster.ask('GET', '/fleet/v1/cordons')).json).toEqual({ cordons: [] })
 })
 
-it('a drained machine is left by what fits elsewhere, and keeps what does not, until somebody ends the drain', async () => {
+it('a drained machine loses the units that fit elsewhere and keeps the others, until it is uncordoned', async () => {
   const cluster = await start()
   await cluster.put('here.service', service(`MachineID=${idOf(1)}`))
   await cluster.put('global.service', service('Global=true'))
@@ -111,7 +111,7 @@ it.each([
   expect((await cluster.ask(method, path, body === '' ? undefined : body)).status).toBe(status)
 })
 
-it('a unit that has moved is known by where it was, for its older log; one that was only unloaded is not', async () => {
+it('a unit that has moved records its previous machine, and one that was only unloaded does not', async () => {
   const cluster = await start(2)
   await cluster.put('a.service', service())
   await cluster.clock.advance(100)

@@ -82,7 +82,7 @@ it('of 1,000 hostile values the log tells each kind once, and units run and move
   }
 })
 
-it('whatever stands there, it is read, and brings no control character along', () => {
+it('any stored value is read without an error or a control character', () => {
   const odd = fc.oneof(fc.constantFrom(steering, 1e300, -1, null, true, '9'.repeat(13)), fc.string(), fc.jsonValue())
   const names = ['id', 'Name', 'Raw', 'UnitHash', 'PublicIP', 'HostName', 'Version', 'MachineID', 'Metadata', 'kind']
   const more = [
@@ -136,7 +136,7 @@ it('whatever stands there, it is read, and brings no control character along', (
   )
 })
 
-it('nobody speaks for another machine', async () => {
+it('a value that names another machine than its key is rejected', async () => {
   await cluster.put('a.service', service())
   await cluster.clock.advance(2000)
   const [place = 0] = cluster.runsOn('a.service')
@@ -148,7 +148,7 @@ it('nobody speaks for another machine', async () => {
   expect(text).not.toContain('failed')
 })
 
-it('what a machine says of itself steers no terminal', async () => {
+it("control characters in a machine's own values are escaped", async () => {
   const odd = { publicIp: steering, metadata: { [`a${steering}`]: steering }, hostName: steering }
   await put('machines/odd/object', encodeMachine({ id: 'odd', engineDisabled: false, version: '1', ...odd }))
   await cluster.clock.advance(1000)

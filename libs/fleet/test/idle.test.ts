@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 
 const prefix = '/_coreos.com/fleet'
 
-it('machines on which nothing happens tell each other nothing but who leads', async () => {
+it("in an idle cluster only the leader's lease causes watch events", async () => {
   await using cluster = await startCluster({ size: 3 })
   await cluster.put('a.service', service())
   await cluster.clock.advance(5000)
@@ -24,7 +24,7 @@ it('machines on which nothing happens tell each other nothing but who leads', as
   expect(cluster.runsOn('a.service')).toHaveLength(1)
 })
 
-it('a machine whose watch tells nothing any more reads again within twelve seconds', async () => {
+it('a machine whose watch has stalled resyncs within twelve seconds', async () => {
   await using cluster = await startCluster({ size: 2 })
   const machine = cluster.machine(1)
   await machine.kill()

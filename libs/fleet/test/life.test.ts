@@ -36,7 +36,7 @@ const invocationOf = ({ systemd }: TestMachine, unit: string) => systemd.runtime
 const startsOf = ({ systemd }: TestMachine, unit: string): number =>
   systemd.calls().filter((call) => call === `start ${unit}` || call === `restart ${unit}`).length
 
-describe('what somebody else has started', () => {
+describe('a unit that was started outside fleet', () => {
   it('goes on when fleetd is restarted, killed or upgraded', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
@@ -174,7 +174,7 @@ describe('timers, sockets and paths', () => {
     expect(machine.systemd.upNames()).toEqual(['gl.timer'])
   })
 
-  it('what fails by itself is not started again and again, also when new files come', async () => {
+  it('a unit that fails is not restarted repeatedly, even when new files are loaded', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
     machine.systemd.failNextStart('dies.service')
@@ -185,7 +185,7 @@ describe('timers, sockets and paths', () => {
     expect(startsOf(machine, 'dies.service')).toBe(1)
   })
 
-  it('what needs a unit that is not there yet starts when it comes', async () => {
+  it('a unit with a missing dependency starts when the dependency arrives', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
     await cluster.put('app.service', `[Unit]\nRequires=db.service\n${service()}`)
@@ -308,7 +308,7 @@ describe('two copies of a unit never run', () => {
   })
 })
 
-describe('what has ended stays ended', () => {
+describe('a service that has exited is not run again', () => {
   const report = async (cluster: TestCluster, unit: string) => (await stateOf(cluster, unit))['report']
 
   it.each([

@@ -93,7 +93,7 @@ it('machine by machine: no unit stops or starts, and what was submitted meanwhil
   expect(cluster.runsOn('a.service')).toHaveLength(1)
 })
 
-it('back before it was finished, and back afterwards', async () => {
+it('a migration can be rolled back, before and after it is finished', async () => {
   const { cluster, to, there, back } = await start()
   const before = startsAndStops(cluster)
   await during(cluster, switchStore(there))
@@ -216,7 +216,7 @@ function dyingAfter(requests: { left: number }, kv: Kv): Kv {
   }
 }
 
-it('killed at any request and repeated, it ends as if nothing had been', async () => {
+it('a migration that is killed at any request and repeated has the same result', async () => {
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)
   const finish = (migration: Migration): Promise<unknown> => finishMigration(migration, true)

@@ -69,7 +69,7 @@ describe('the reason is published within a second', () => {
     expect(await reported()).not.toHaveProperty('reason')
   })
 
-  it('of a service that ended, with its last words', async () => {
+  it('of a service that exited, with its log tail', async () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
     await cluster.put('dies.service', service())

@@ -78,7 +78,7 @@ it.each([
 })
 
 it.each(['{"units":{}}', '{"units":{"../..":1}}', 'nonsense'])(
-  'the notice %s stops nothing, even without a leader',
+  'the assignment %s stops nothing, even without a leader',
   async (notice) => {
     await using cluster = await start()
     const machine = cluster.machine(1)
@@ -93,7 +93,7 @@ it.each(['{"units":{}}', '{"units":{"../..":1}}', 'nonsense'])(
   },
 )
 
-it('without any notice a change arrives within ten minutes', async () => {
+it('without any assignment a change arrives within ten minutes', async () => {
   await using cluster = await start()
   await cluster.machine(0).powerOff()
   await cluster.store.put(keyspace.targetState('a.service'), 'loaded')

@@ -12,7 +12,7 @@ afterEach(() => cluster[Symbol.asyncDispose]())
 const machineOf = async (unit: string): Promise<unknown> =>
   (await cluster.ask('GET', `/fleet/v1/units/${unit}`)).json['machineID']
 
-describe('what starts a unit lands with it', () => {
+describe('a socket, timer or path is scheduled with the unit that it starts', () => {
   it.each([
     ['web.socket', '[Socket]\nListenStream=8080', 'web.service'],
     ['other.socket', '[Socket]\nListenStream=8080\nService=web.service', 'web.service'],
@@ -72,7 +72,7 @@ describe('what starts a unit lands with it', () => {
     expect(await machineOf('web.service')).toBe(await machineOf('tick.timer'))
   })
 
-  it('a trigger of a unit that nobody wants anywhere is placed by itself', async () => {
+  it('the trigger of an inactive unit is scheduled on its own', async () => {
     await cluster.put('web.service', service(), 'inactive')
     await cluster.put('web.timer', '[Timer]\nOnCalendar=hourly')
     await cluster.clock.advance(3000)

@@ -8,7 +8,7 @@ import { malformed, notAllowed } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { derBlocksOf, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
-import { decodeSigned, isSignedBy, type Signed } from './signature.ts'
+import { decodeSigned, isSignedBy, type SignedData } from './signature.ts'
 
 const reasonCodes = {
   unspecified: 0,
@@ -36,7 +36,7 @@ export type RevocationList = {
   readonly nextUpdate: Date
   /** By serial number, hexadecimal. */
   readonly revoked: ReadonlyMap<string, Revocation>
-  readonly encoded: { readonly issuer: Buffer; readonly signed: Signed }
+  readonly encoded: { readonly issuer: Buffer; readonly signed: SignedData }
 }
 
 export type RevocationListOptions = {

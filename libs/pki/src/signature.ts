@@ -13,7 +13,7 @@ export type SignatureAlgorithm = {
 
 type SignatureScheme = { readonly kind: 'ec' | 'rsa' | 'rsa-pss' | 'ed25519'; readonly hash: string | null }
 
-export type Signed = {
+export type SignedData = {
   /** The DER of the part that the signature covers ("to be signed"). */
   readonly tbs: Buffer
   readonly algorithm: SignatureAlgorithm
@@ -49,7 +49,7 @@ export function decodeSignatureAlgorithm(node: Asn1 | undefined): SignatureAlgor
 }
 
 /** Splits a request or a CRL into the fields of its body and its signature. @throws `pki/malformed` */
-export function decodeSigned(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: Signed } {
+export function decodeSigned(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: SignedData } {
   const [body, algorithm, signature, ...surplus] = childrenOf(node)
   if (body === undefined || surplus.length > 0) throw malformed('it does not consist of a body and a signature')
   return {
@@ -59,7 +59,7 @@ export function decodeSigned(node: Asn1): { readonly fields: readonly Asn1[]; re
 }
 
 /** Whether `key` made the signature with an accepted algorithm. OpenSSL verifies it. */
-export function isSignedBy({ tbs, algorithm: { scheme }, signature }: Signed, key: KeyObject): boolean {
+export function isSignedBy({ tbs, algorithm: { scheme }, signature }: SignedData, key: KeyObject): boolean {
   if (scheme === undefined || !isCheapToVerify(key)) return false
   const isPss = scheme.kind === 'rsa-pss'
   if (key.asymmetricKeyType !== scheme.kind && !(isPss && key.asymmetricKeyType === 'rsa')) return false

@@ -2,7 +2,7 @@
 import { createClusterModel } from './indexes/cluster-model.ts'
 import type { ClusterState, ClusterTask } from './model.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
-import { decide } from './rules/decide.ts'
+import { planTasks } from './rules/decide.ts'
 
 /** The engine's tasks, and the placement that results from them. */
 export type ClusterPlan = {
@@ -25,7 +25,7 @@ export type ClusterPlan = {
  */
 export function planCluster(state: ClusterState, policy: Policy = defaultPolicy): ClusterPlan {
   const model = createClusterModel(state, policy)
-  const tasks = decide(model)
+  const tasks = planTasks(model)
   const { newly: unplaced } = model.stored.updateUnplaced()
   const placement = new Map<string, string>()
   for (const { unit, storedMachine } of model.units) {

@@ -5,13 +5,13 @@
 
 import { type DryRun, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
-import { byName } from './indexes/entries.ts'
+import { compareByName } from './indexes/entries.ts'
 import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
 import type { ClusterChange, ClusterState, Machine, Unit } from './model.ts'
 import { compareText } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
-import { decide, pruneReviewQueue } from './rules/decide.ts'
-import { type MachineVerdict, verdictsOn } from './rules/placement-rules.ts'
+import { planTasks, pruneReviewQueue } from './rules/decide.ts'
+import { type MachineVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
 
 /** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
 export type Planner = {
@@ -84,7 +84,7 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     isReviewQueuePruned = true
   }
   const planOnly = (): Replan => {
-    const tasks = decide(model)
+    const tasks = planTasks(model)
     const { newly, noLonger } = stored.updateUnplaced()
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
@@ -110,14 +110,14 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     },
     placeOf: (name) => units.byName(name)?.storedMachine,
     loadOf: (machine) => machines.byId(machine)?.load,
-    ableToRun: (name) => verdictsOn(model, name),
+    ableToRun: (name) => verdictsPerMachine(model, name),
     policy,
     machines: () => machines.inOrder.map(({ machine }) => machine),
     isUnplaced(name) {
       const entry = units.byName(name)
       return entry !== undefined && stored.unplaced.has(entry)
     },
-    unplaced: () => [...stored.unplaced].sort(byName).map(({ unit: { name } }) => name),
+    unplaced: () => [...stored.unplaced].sort(compareByName).map(({ unit: { name } }) => name),
     state: () => ({
       machines: machines.inOrder.map(({ machine }) => machine),
       units: Array.from(units, unitWithMachine),

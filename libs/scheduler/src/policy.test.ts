@@ -39,7 +39,7 @@ it('trap 5: units stay while the loss of their machine is not certain', () => {
   expect(steps(state, repaired('unconfirmedLoss'))).toEqual(['unschedule b.service m8', 'schedule b.service m1'])
 })
 
-it('trap 6: a target state that nobody knows is inactive', () => {
+it('trap 6: an unknown target state counts as inactive', () => {
   const { targetState: _, ...plain } = unit('a')
   const state = { machines: two, units: [{ ...plain, unknownTargetState: 'bogus' }] }
   expect(steps(state, fleetPolicy)).toEqual(['schedule a.service m1'])
@@ -153,7 +153,7 @@ it('a unit that only changes its leader for another on the same machine stays', 
   expect(steps({ machines: [machine('m1')], units })).toEqual(['unschedule b.service m9', 'schedule b.service m1'])
 })
 
-it('trap 58: targets of global units and of nobody are removed', () => {
+it('trap 58: targets of global units and of missing units are removed', () => {
   const units = [unit('g', 'Global=true', { machine: 'm1' })]
   const state = { machines: two, units, orphanTargets: [{ unit: 'gone.service', machine: 'm2' }] }
   const expected = ['unschedule g.service m1', 'unschedule gone.service m2']

@@ -23,7 +23,7 @@ const changes: fc.Arbitrary<readonly ClusterChange[]> = fc.array(
   { minLength: 1, maxLength: 5 },
 )
 
-it('answers what doing it leads to', () => {
+it('a dry run predicts the result of applying the changes', () => {
   fc.assert(
     fc.property(clusters, changes, policies, (start, list, policy) => {
       const first = planCluster(start, policy)
@@ -73,7 +73,7 @@ it('leaves the planner as it was, however often it is asked', () => {
   )
 })
 
-it('loses machines as doing it does, and has them all back', () => {
+it('a dry run of a loss equals the real loss, and restores all machines', () => {
   const losses = fc.tuple(fc.nat(), fc.integer({ min: 1, max: 3 }), fc.boolean())
   fc.assert(
     fc.property(
@@ -117,7 +117,7 @@ it('loses machines as doing it does, and has them all back', () => {
   )
 })
 
-it('has a unit where it was when the loss in question made it go and come back', () => {
+it('a dry run restores a unit that left its machine and returned', () => {
   const unit = (name: string, replaces: readonly string[]): Unit => ({
     name,
     hash: '11',

@@ -13,19 +13,25 @@ import {
   roleOf,
 } from '@cluster/pki'
 import { type AdmissionRequest, admitMachine, tokenBinding } from './admission.ts'
-import { advanceGeneration, createGeneration, generationsIn, pendingFile, readGenerations } from './generations.ts'
+import {
+  advanceGeneration,
+  createGeneration,
+  generationNumbersIn,
+  pendingMachinesFile,
+  readGenerations,
+} from './generations.ts'
 import {
   createLedger,
   ignoreNotFound,
   type Ledger,
   type MachineCertificate,
-  machineOf,
+  machineIdOf,
   subjectKeyIdOf,
 } from './ledger.ts'
 import { buildRevocationLists } from './revocation.ts'
 import type { AuthorityStorage } from './storage.ts'
 import { signJoinToken } from './token.ts'
-import { readOrNone } from './trust-bundle.ts'
+import { parseOrEmpty } from './trust-bundle.ts'
 
 /** The certificate that a machine reports to be using, and the CAs that it trusts. */
 export type MachineReport = { readonly certificate: Certificate; readonly authorities: readonly Certificate[] }
@@ -90,7 +96,7 @@ export type ClusterAuthority = {
 
 /** Creates the CA of a new cluster. @throws `pki/exists` */
 export async function initClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
-  const [generation = 1] = generationsIn(await storage.root.list())
+  const [generation = 1] = generationNumbersIn(await storage.root.list())
   await createGeneration(storage.root, generation)
   return await loadClusterAuthority(storage)
 }
@@ -104,7 +110,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
   }
   const ledger = createLedger(storage, () => state.certificates)
   const readPending = async (): Promise<readonly string[]> =>
-    (await root.read(pendingFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
+    (await root.read(pendingMachinesFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
   let lastAdmission: Promise<unknown> = Promise.resolve()
 
   return {
@@ -156,7 +162,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
       const pending = (await ledger.machines()).flatMap(({ machine, certificate }) =>
         certificate.notAfter > now && !ready.has(machine) ? machine : [],
       )
-      if (pending.join() !== (await readPending()).join()) await root.overwrite(pendingFile, pending.join('\n'))
+      if (pending.join() !== (await readPending()).join()) await root.overwrite(pendingMachinesFile, pending.join('\n'))
       return pending
     },
     async advanceRotation() {
@@ -174,8 +180,8 @@ async function importReports(texts: ReadonlyMap<string, string>, ledger: Ledger,
   const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
   const reports = new Map<string, MachineReport>()
   for (const [machine, text] of texts) {
-    const [certificate, ...authorities] = readOrNone(readCertificates, text.slice(0, reportLengthMax))
-    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineOf(certificate) !== machine)
+    const [certificate, ...authorities] = parseOrEmpty(readCertificates, text.slice(0, reportLengthMax))
+    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineIdOf(certificate) !== machine)
       continue
     if (!serials.has(certificate.serial)) {
       // Only the current signer counts, so a stolen old CA key cannot add machines once the new CA signs.

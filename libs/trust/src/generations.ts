@@ -13,7 +13,7 @@ import {
 import type { Directory } from './storage.ts'
 import { signTrustBundle } from './trust-bundle.ts'
 
-export type Generations = {
+export type CaGenerations = {
   /** The file names that this state was read from. While they are unchanged, it is not read again. */
   readonly stamp: string
   /** The generation number of the oldest CA. */
@@ -28,7 +28,7 @@ export type Generations = {
 }
 
 /** @throws `pki/not-found`, `pki/unsafe-mode` */
-export async function readGenerations(root: Directory, cached?: Generations): Promise<Generations> {
+export async function readGenerations(root: Directory, cached?: CaGenerations): Promise<CaGenerations> {
   const names = (await root.list()).filter((name) => /\.(crt|signs)$/.test(name))
   const stamp = names.join()
   if (cached?.stamp === stamp) return cached
@@ -37,7 +37,7 @@ export async function readGenerations(root: Directory, cached?: Generations): Pr
       readCertificate(await root.read(`${name}.crt`)),
       await readKey(await root.read(`${name}.key`, 'secret')),
     )
-  const [oldest = 1, following] = generationsIn(names)
+  const [oldest = 1, following] = generationNumbersIn(names)
   const first = await read(fileNameOf(oldest))
   const next = following === undefined ? undefined : await read(fileNameOf(following))
   const all = next === undefined ? [first] : [first, next]
@@ -59,21 +59,21 @@ export async function createGeneration(root: Directory, generation: number): Pro
 }
 
 /** The next step of a rotation: the new CA becomes the signer, or, if it is already, the old CA is removed. */
-export async function advanceGeneration(root: Directory, { oldest, signer, next }: Generations): Promise<void> {
+export async function advanceGeneration(root: Directory, { oldest, signer, next }: CaGenerations): Promise<void> {
   if (next === undefined) return
   if (signer !== next) return await root.create(`${fileNameOf(oldest + 1)}.signs`, '')
   const old = fileNameOf(oldest)
   // Removing the certificate commits the rotation. The rest is clean-up.
   await root.remove(`${old}.crt`)
-  await root.remove(`${old}.key`, `${old}.signs`, pendingFile)
+  await root.remove(`${old}.key`, `${old}.signs`, pendingMachinesFile)
 }
 
 /** Lists the machines that a rotation waits for. */
-export const pendingFile = 'awaited'
+export const pendingMachinesFile = 'awaited'
 
 const fileNameOf = (generation: number): string => (generation === 1 ? 'ca' : `ca-${generation}`)
 
-export const generationsIn = (names: readonly string[]): readonly number[] =>
+export const generationNumbersIn = (names: readonly string[]): readonly number[] =>
   names
     .filter((name) => /^ca(-\d+)?\.crt$/.test(name))
     .map((name) => Number(/\d+/.exec(name) ?? 1))

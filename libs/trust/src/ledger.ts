@@ -34,12 +34,12 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
     issued,
     revokedKeyIds,
     issuedTo: async (machine: string): Promise<readonly Certificate[]> =>
-      (await issued()).filter((one) => machineOf(one) === machine),
+      (await issued()).filter((one) => machineIdOf(one) === machine),
     async machines(): Promise<readonly MachineCertificate[]> {
       const [all, revoked] = [await issued(), await revokedKeyIds()]
       const latest = new Map<string, MachineCertificate>()
       for (const certificate of all) {
-        const [machine, keyId] = [machineOf(certificate), subjectKeyIdOf(certificate)]
+        const [machine, keyId] = [machineIdOf(certificate), subjectKeyIdOf(certificate)]
         if (revoked.has(keyId)) continue
         const previous = latest.get(machine)
         const isRenewal = previous !== undefined && subjectKeyIdOf(previous.certificate) === keyId
@@ -67,7 +67,7 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
 }
 
 /** The machine ID in a certificate's role, or an empty string. */
-export const machineOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
+export const machineIdOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
 
 const keyIds = new WeakMap<Certificate, string>()
 

@@ -15,7 +15,7 @@ import {
   roleOf,
 } from '@cluster/pki'
 import type { MachineStorage } from './storage.ts'
-import { readOrNone, verifyTrustBundle } from './trust-bundle.ts'
+import { parseOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
 /** The parsed credentials of a machine. */
 export type MachineTrust = {
@@ -42,13 +42,13 @@ export const readMachineTrust = async (storage: MachineStorage): Promise<Machine
 
 /** The machine's credentials after an update. No update can roll them back, or make the machine distrust its own certificate. */
 export function applyTrustUpdate(held: MachineTrust, update: TrustUpdate, now: Date): MachineTrust {
-  const lists = [...held.revocationLists, ...readOrNone(readRevocationLists, update.revocationLists)]
+  const lists = [...held.revocationLists, ...parseOrEmpty(readRevocationLists, update.revocationLists)]
   const newestListOf = (authority: Certificate): readonly RevocationList[] =>
     lists
       .filter((list) => isCrlIssuedBy(list, authority))
       .sort((one, other) => Number(other.number - one.number))
       .slice(0, 1)
-  const [offered] = readOrNone(readCertificates, update.certificate)
+  const [offered] = parseOrEmpty(readCertificates, update.certificate)
   const certificate = offered !== undefined && isRenewalFor(held, offered, now) ? offered : held.certificate
   const bundled = verifyTrustBundle(update.trustBundle ?? '', held.authorities.at(-1))
   const isUsable =

@@ -1,5 +1,5 @@
 import { joinPem } from '@cluster/pki'
-import { nameIn } from '../arguments.ts'
+import { nameArgument } from '../arguments.ts'
 import { command } from '../context.ts'
 
 export const chain = command({
@@ -25,7 +25,7 @@ export const bundle = command({
   examples: [{ line: 'cactl bundle core-01 > server.crt', about: 'for --cert-file' }],
   argsMax: 1,
   run: async ({ io, depot }, { args }) => {
-    io.stdout.write(joinPem([await depot.readCertificate(nameIn(args)), ...(await depot.readIntermediates())]))
+    io.stdout.write(joinPem([await depot.readCertificate(nameArgument(args)), ...(await depot.readIntermediates())]))
     return 0
   },
 })

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { booleanFlag, choiceFlag, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
-import { nameIn } from '../arguments.ts'
+import { nameArgument } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 import { renderTar } from '../tar.ts'
 
@@ -27,7 +27,7 @@ export const exportFiles = command({
   argsMax: 1,
   async run(context, { flags, args }) {
     const { io, depot, now } = context
-    if (flags.p12 !== '') return await exportForBrowser(context, nameIn(args), flags.p12)
+    if (flags.p12 !== '') return await exportForBrowser(context, nameArgument(args), flags.p12)
     const [name] = args
     const isInsecure = flags.insecure
     const isJson = flags.output === 'json'

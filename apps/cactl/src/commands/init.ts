@@ -11,13 +11,13 @@ import {
 } from '@cluster/pki'
 import {
   alreadyExistsError,
-  authorityName,
   keyFlags,
-  keyTypeIn,
+  keyTypeFromFlags,
   lifetimeFlags,
-  lifetimeIn,
+  lifetimeFromFlags,
+  newCaCommonName,
   subjectFlags,
-  subjectIn,
+  subjectFromFlags,
 } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 
@@ -52,9 +52,9 @@ export const init = command({
       cert !== '' || key !== ''
         ? await takeOver(context, cert, key)
         : await createAuthority({
-            subject: subjectIn(flags, authorityName(created)),
-            keyType: keyTypeIn(invocation),
-            lifetimeMs: lifetimeIn(invocation),
+            subject: subjectFromFlags(flags, newCaCommonName(created)),
+            keyType: keyTypeFromFlags(invocation),
+            lifetimeMs: lifetimeFromFlags(invocation),
             nameConstraints: permitted.length === 0 ? undefined : onlyFor(permitted),
             now: created,
           })

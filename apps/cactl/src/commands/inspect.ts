@@ -1,7 +1,7 @@
 import { printJson, renderTable } from '@cluster/cli'
 import { type Certificate, describeKey, renderName, roleOf } from '@cluster/pki'
 import { visibleText } from '@cluster/prelude'
-import { nameIn, reportFormatFlag } from '../arguments.ts'
+import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { command } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'
 
@@ -13,7 +13,7 @@ export const inspect = command({
   flags: { output: reportFormatFlag },
   argsMax: 1,
   run: async (context, { flags, args }) => {
-    const [certificate] = await resolveCertificateChain(context, nameIn(args))
+    const [certificate] = await resolveCertificateChain(context, nameArgument(args))
     const facts = factsOf(certificate)
     if (flags.output === 'json') printJson(context.io, facts)
     else context.io.stdout.write(renderTable(Object.entries(facts).flatMap(([fact, value]) => rowOf(fact, value))))

@@ -1,7 +1,14 @@
 import { readFile } from 'node:fs/promises'
 import { listFlag, stringFlag } from '@cluster/cli'
 import { createKey, createRequest, readCfsslRequest } from '@cluster/pki'
-import { alreadyExistsError, keyFlags, keyTypeIn, nameIn, subjectFlags, subjectIn } from '../arguments.ts'
+import {
+  alreadyExistsError,
+  keyFlags,
+  keyTypeFromFlags,
+  nameArgument,
+  subjectFlags,
+  subjectFromFlags,
+} from '../arguments.ts'
 import { command } from '../context.ts'
 
 export const newCert = command({
@@ -25,16 +32,16 @@ export const newCert = command({
   argsMax: 1,
   async run({ io, depot, passphrases }, invocation) {
     const { flags, args } = invocation
-    const name = nameIn(args)
+    const name = nameArgument(args)
     // The name of a revoked host can be used again.
     if ((await depot.list()).some((entry) => entry.name === name && entry.revocation === undefined))
       throw alreadyExistsError('Certificate request')
     const file = flags.csrJson
     const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
     const given = [...flags.ip, ...flags.domain, ...(asked?.names ?? [])]
-    const key = await createKey(asked?.keyType ?? keyTypeIn(invocation))
+    const key = await createKey(asked?.keyType ?? keyTypeFromFlags(invocation))
     const request = await createRequest({
-      subject: asked?.subject ?? subjectIn(flags, name),
+      subject: asked?.subject ?? subjectFromFlags(flags, name),
       key,
       names: given.length > 0 ? given : ['127.0.0.1'],
     })

@@ -1,5 +1,5 @@
 import { renewCertificate } from '@cluster/pki'
-import { lifetimeFlags, lifetimeIn, nameIn } from '../arguments.ts'
+import { lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
 import { command } from '../context.ts'
 
 export const renew = command({
@@ -10,10 +10,13 @@ export const renew = command({
   flags: lifetimeFlags,
   argsMax: 1,
   async run({ io, depot, passphrases, now }, invocation) {
-    const name = nameIn(invocation.args)
+    const name = nameArgument(invocation.args)
     const current = await depot.readCertificate(name)
     const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
-    const renewed = await renewCertificate(authority, current, { lifetimeMs: lifetimeIn(invocation), now: now() })
+    const renewed = await renewCertificate(authority, current, {
+      lifetimeMs: lifetimeFromFlags(invocation),
+      now: now(),
+    })
     await depot.replaceCertificate(name, renewed)
     io.stdout.write(`Renewed ${name}/crt: valid until ${renewed.notAfter.toISOString()}\n`)
     return 0

@@ -1,6 +1,6 @@
 import { choiceFlag } from '@cluster/cli'
 import { joinPem } from '@cluster/pki'
-import { nameIn } from '../arguments.ts'
+import { nameArgument } from '../arguments.ts'
 import { command } from '../context.ts'
 
 export const revoke = command({
@@ -18,7 +18,7 @@ export const revoke = command({
   },
   argsMax: 1,
   async run({ io, depot, passphrases, now }, { flags, args }) {
-    const name = nameIn(args)
+    const name = nameArgument(args)
     await passphrases.open('CA key', async (passphrase) => {
       // Verify the passphrase first. Otherwise the journal could record a revocation that cannot be published.
       await depot.readAuthority(passphrase)

@@ -1,6 +1,6 @@
 import { choiceFlag } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
-import { authorityName } from '../arguments.ts'
+import { newCaCommonName } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 
 /** The instructions for the operator in each state. Following them in order keeps all machines connected. */
@@ -40,7 +40,7 @@ async function take({ io, depot, passphrases, now }: Context, step: string | und
   if (step === 'prepare') {
     const { subject } = await depot.readAuthorityCertificate()
     const owner = subject.flatMap(([kind, value]) => (kind === 'C' || kind === 'O' ? [[kind, value] as const] : []))
-    const authority = await createAuthority({ subject: [...owner, ['CN', authorityName(now())]], now: now() })
+    const authority = await createAuthority({ subject: [...owner, ['CN', newCaCommonName(now())]], now: now() })
     await passphrases.open('CA key', (passphrase) => depot.prepareRotation(authority, passphrase))
     io.stdout.write('Created ca.next/key\nCreated ca.next/crt\n')
   }

@@ -9,7 +9,7 @@ import {
   readRequest,
   signRequest,
 } from '@cluster/pki'
-import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeIn, nameIn } from '../arguments.ts'
+import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
 import { command } from '../context.ts'
 
 /**
@@ -40,7 +40,7 @@ export const sign = command({
   argsMax: 1,
   async run({ io, depot, passphrases, now }, invocation) {
     const { flags, args } = invocation
-    const name = nameIn(args)
+    const name = nameArgument(args)
     if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
       throw alreadyExistsError('Certificate')
     const file = flags.csr
@@ -52,7 +52,7 @@ export const sign = command({
     const certificate = await signRequest(authority, request, {
       profile,
       subject,
-      lifetimeMs: lifetimeIn(invocation) ?? lifetimeMs,
+      lifetimeMs: lifetimeFromFlags(invocation) ?? lifetimeMs,
       now: now(),
     })
     await depot.createCertificate(name, certificate)

@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises'
 import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
 import { hostOf } from '@cluster/http'
 import { check, readCertificates } from '@cluster/pki'
-import { nameIn, reportFormatFlag } from '../arguments.ts'
+import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { command } from '../context.ts'
-import { isServer, resolveCertificateChain } from '../named-certificate.ts'
+import { isServerUrl, resolveCertificateChain } from '../named-certificate.ts'
 
 export const verify = command({
   usage: '[--name NAME] [--purpose server|client] NAME|FILE|URL',
@@ -27,14 +27,14 @@ export const verify = command({
   argsMax: 1,
   async run(context, { flags, args }) {
     const { io, depot, now } = context
-    const word = nameIn(args)
+    const word = nameArgument(args)
     const [certificate, ...intermediates] = await resolveCertificateChain(context, word)
     const [file, name, purpose] = [flags.ca, flags.name, flags.purpose]
     const findings = check(certificate, {
       authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),
       intermediates,
-      name: name !== '' ? name : isServer(word) ? hostOf(word) : undefined,
-      purpose: purpose ?? (isServer(word) ? 'server' : undefined),
+      name: name !== '' ? name : isServerUrl(word) ? hostOf(word) : undefined,
+      purpose: purpose ?? (isServerUrl(word) ? 'server' : undefined),
       revocationLists: file === '' ? await depot.readRevocationLists() : undefined,
       now: now(),
     })

@@ -4,7 +4,7 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { createFakeSystemd, createManualClock } from '@cluster/testing'
 import { SystemdError, type UnitManager } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
-import { createEvents } from '../events.ts'
+import { createFleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { encodeJobObject, encodeMachine, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
@@ -84,7 +84,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     policy: defaultPolicy,
     intervalMs: 5000,
     events: {
-      ...createEvents(silentLogger, silentMeter, clock),
+      ...createFleetEvents(silentLogger, silentMeter, clock),
       agentTaskFailed: (_task, _error, retryInMs) => void retries.push(retryInMs),
     },
     onActed: () => undefined,
@@ -192,7 +192,7 @@ it('a store that lost its data stops no unit; each is kept until the store knows
   expect(agent.systemd.upNames()).toEqual(['c.service'])
 })
 
-it('a registry whose units were all destroyed while nobody looked is taken at its word', async () => {
+it('units that were destroyed while the agent was not watching are unloaded', async () => {
   await using agent = await startAgent(() => ({}))
   await agent.reread(['a.service'], 900)
   await agent.reread([], 950)

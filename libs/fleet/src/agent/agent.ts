@@ -14,13 +14,19 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { affectsMachine } from './change-filter.ts'
 import type { Claims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
-import { unloadDuplicates } from './duplicates.ts'
-import { staysEnded } from './ended-runs.ts'
+import { planDuplicateUnloads } from './duplicates.ts'
+import { hasRunToCompletion } from './ended-runs.ts'
 import type { ReloadTask } from './execute.ts'
-import { arrivalWindowMs, createManagedUnits, isKnownHere, summarize, type UnitSummary } from './managed-units.ts'
+import {
+  arrivalWindowMs,
+  createManagedUnits,
+  isLoadedOrFailed,
+  summarizeUnit,
+  type UnitSummary,
+} from './managed-units.ts'
 import { dueOrders, observeInterruptions, observeUnits } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
-import { awaitsFollower, planRound, type RoundPlan, type UnitTask } from './round-plan.ts'
+import { awaitsFollowerKind, planRound, type RoundPlan, type UnitTask } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { currentUnitsOf, machineTargetOf, type OwnMachineInput } from './target.ts'
 
@@ -50,7 +56,7 @@ export function createAgent(options: AgentOptions) {
     if (view === undefined) return
     dataLossGuard.observe(view, change.resync)
     const isWaiting = managed.entries().some(([, { activity }]) => activity.kind === 'held')
-    const isKnown = (unit: string): boolean => isKnownHere(managed.get(unit))
+    const isKnown = (unit: string): boolean => isLoadedOrFailed(managed.get(unit))
     if (affectsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) trigger.notify()
   })
 
@@ -67,7 +73,7 @@ export function createAgent(options: AgentOptions) {
 
   /** A service that ended on another machine is loaded but not run again. */
   const withEndedRun = (unit: TargetUnit, view: ClusterView): TargetUnit =>
-    managed.get(unit.name).lifecycle.kind === 'absent' && staysEnded(view.units.get(unit.name), here)
+    managed.get(unit.name).lifecycle.kind === 'absent' && hasRunToCompletion(view.units.get(unit.name), here)
       ? { ...unit, hasEnded: true }
       : unit
 
@@ -101,7 +107,7 @@ export function createAgent(options: AgentOptions) {
     claims.keep(runtimes)
     const checkpoint = checkpointer.record()
     if (observeUnits(managed, { runtimes, view, here, checkpoint, nowMs: clock.monotonicMs(), random })) onActed()
-    if (status === 'displaced') return await runSteps(unloadDuplicates(runtimes, view, ownId), view, new Map())
+    if (status === 'displaced') return await runSteps(planDuplicateUnloads(runtimes, view, ownId), view, new Map())
 
     observeInterruptions(managed, runtimes, view, claims.of)
     const target = machineTargetOf(view, machine(), policy)
@@ -121,7 +127,7 @@ export function createAgent(options: AgentOptions) {
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
     const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
-    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === awaitsFollower)
+    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === awaitsFollowerKind)
     return isAwaitingFollower ? Math.min(retryInMs, arrivalWindowMs / 2) : retryInMs
   }
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))
@@ -132,8 +138,8 @@ export function createAgent(options: AgentOptions) {
     /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
     summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
-      const known = managed.entries().filter(([, unit]) => isKnownHere(unit))
-      return new Map(known.map(([name, unit]) => [name, summarize(unit, stored?.get(name)?.hash)]))
+      const known = managed.entries().filter(([, unit]) => isLoadedOrFailed(unit))
+      return new Map(known.map(([name, unit]) => [name, summarizeUnit(unit, stored?.get(name)?.hash)]))
     },
     run: (signal: AbortSignal): Promise<void> =>
       runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),

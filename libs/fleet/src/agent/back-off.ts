@@ -3,7 +3,7 @@
  * target state is tried at once. Pure.
  */
 import { jitteredBackoffMs } from '@cluster/prelude'
-import type { Step } from './round-plan.ts'
+import type { AgentStep } from './round-plan.ts'
 
 /** Consecutive failures for one `key`, and the time of the next try. */
 export type BackOff = { readonly key: string; readonly failures: number; readonly untilMs: number }
@@ -21,12 +21,12 @@ export function backOffAfterFailure(before: BackOff | undefined, key: string, no
 }
 
 /** Time until the next try for this key; 0 means now. */
-export const remainingMs = (backOff: BackOff | undefined, key: string, nowMs: number): number =>
+export const backOffRemainingMs = (backOff: BackOff | undefined, key: string, nowMs: number): number =>
   backOff?.key === key ? Math.max(0, backOff.untilMs - nowMs) : 0
 
 export type RetryDelaysInput = {
   /** The remaining back-off of the step's unit; 0 if there is none. */
-  readonly remainingMs: (step: Step) => number
+  readonly remainingMs: (step: AgentStep) => number
   /** The remaining back-off of a failed daemon-reload, which delays all starts. */
   readonly reloadRemainingMs: number
 }
@@ -36,7 +36,7 @@ export type RetryDelaysInput = {
  * units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysOf(
-  steps: readonly Step[],
+  steps: readonly AgentStep[],
   { remainingMs, reloadRemainingMs }: RetryDelaysInput,
 ): ReadonlyMap<string, number> {
   const waits = new Map<string, number>()

@@ -1,9 +1,9 @@
 /** Filters registry changes, so that the agent wakes only for those that affect its machine. Pure. */
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { wakes } from '../registry/keys.ts'
+import { keyWakesWatcher } from '../registry/keys.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
-import { mayBelongHere } from './target.ts'
+import { isHereOrGlobal } from './target.ts'
 
 export type ChangeFilterInput = {
   readonly view: ClusterView
@@ -16,10 +16,10 @@ export type ChangeFilterInput = {
 
 export function affectsMachine({ units, keys, resync }: RegistryChange, input: ChangeFilterInput): boolean {
   const { view, ownId, isKnownHere, isWaiting } = input
-  const isOurs = (unit: string): boolean => isKnownHere(unit) || mayBelongHere(view.units.get(unit), ownId)
+  const isOurs = (unit: string): boolean => isKnownHere(unit) || isHereOrGlobal(view.units.get(unit), ownId)
   const isRelevant = (key: ParsedKey): boolean => {
-    if (isWaiting && wakes(key, 'waiting-agent')) return true
-    if (!wakes(key, 'agent')) return false
+    if (isWaiting && keyWakesWatcher(key, 'waiting-agent')) return true
+    if (!keyWakesWatcher(key, 'agent')) return false
     // A text that arrives after its units makes them readable.
     if (key.kind === 'unit-text') return [...units].some(isOurs)
     if ('unit' in key) return isOurs(key.unit)

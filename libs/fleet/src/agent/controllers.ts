@@ -3,7 +3,7 @@ import type { Controller, ControllerFactory } from '../controller.ts'
 import { createAgent } from './agent.ts'
 import { createClaims } from './claims.ts'
 import { createPublisher } from './publisher.ts'
-import { restartSeconds } from './registration.ts'
+import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
 
 const agentIntervalMs = 5000
@@ -47,7 +47,7 @@ export const agentControllers: ControllerFactory = (context) => {
   const publisherController: Controller = {
     run: publisher.run,
     async close(signal, { isRestarting }) {
-      if (!config.drainOnStop) return await registration.extendTtl(isRestarting ? restartSeconds : 0, signal)
+      if (!config.drainOnStop) return await registration.extendTtl(isRestarting ? restartTtlSeconds : 0, signal)
       await publisher.withdraw(signal)
       await registration.deregister(signal)
     },

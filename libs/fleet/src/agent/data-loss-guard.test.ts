@@ -32,7 +32,7 @@ async function live(store = createVolatileRecordStore()) {
   return { store, checkpointer, told, ...dataLossGuard }
 }
 
-it('a store that was wiped says nothing of the units that run here, also after a restart of fleetd', async () => {
+it('running units are protected after the store was wiped, also after a restart of fleetd', async () => {
   const first = await live()
   first.checkpointer.update({ presenceRevision: 900, launched: { 'a.service': hash } })
   await first.checkpointer.flushed()
@@ -63,7 +63,7 @@ it('a unit is kept while it is submitted again, and given up when it has a machi
   expect(keeps).toEqual([true, true, false])
 })
 
-it('a backup that is older than a unit does not end it; one that it has is as the backup says', async () => {
+it('a restored backup does not stop a unit that it lacks, and applies to the units that it has', async () => {
   const agent = await live()
   agent.checkpointer.update({ launched: { 'a.service': hash, 'new.service': hash } })
   agent.observe(viewWith(900, placed), true)
@@ -75,7 +75,7 @@ it('a backup that is older than a unit does not end it; one that it has is as th
   ])
 })
 
-it('a store that has all units is no news, however young it is: the cluster has moved there', async () => {
+it('a store with a lower revision that has all units is a migration, not data loss', async () => {
   const agent = await live()
   agent.checkpointer.update({ presenceRevision: 900, launched: { 'a.service': hash } })
   agent.observe(viewWith(30, placed), true)

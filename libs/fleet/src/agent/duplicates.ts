@@ -4,17 +4,17 @@
  */
 import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { Step } from './round-plan.ts'
+import type { AgentStep } from './round-plan.ts'
 
 /**
  * Returns the unload steps. A unit that is scheduled on the shared ID is a duplicate only if the other machine reports
  * a different invocation. This keeps a second fleetd on the same machine from stopping the units of the first.
  */
-export function unloadDuplicates(
+export function planDuplicateUnloads(
   runtimes: ReadonlyMap<string, UnitRuntime>,
   { units, machines, states }: ClusterView,
   ownId: string,
-): readonly Step[] {
+): readonly AgentStep[] {
   return [...runtimes].flatMap(([unit, { invocationId }]) => {
     const place = units.get(unit)?.machine
     if (place === undefined || !machines.has(place)) return []

@@ -16,7 +16,7 @@ export type MachineBoot = { readonly machine: string; readonly bootId: string }
 const ranElsewhere = ''
 
 /** Whether the agent must not start a launched unit, because the unit has already run to its end. */
-export const staysEnded = (unit: RegistryUnit | undefined, { machine, bootId }: MachineBoot): boolean =>
+export const hasRunToCompletion = (unit: RegistryUnit | undefined, { machine, bootId }: MachineBoot): boolean =>
   unit?.ended !== undefined &&
   unit.targetState === 'launched' &&
   (unit.ended.machine !== machine || unit.ended.bootId === bootId || unit.ended.bootId === ranElsewhere)

@@ -8,8 +8,8 @@ import type { Clock } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
 import type { LoadableUnit, UnitManager } from '@cluster/unit-manager'
 import { forEachLimited } from '../for-each-limited.ts'
-import type { Step } from './round-plan.ts'
-import { isTrigger } from './unit-dependencies.ts'
+import type { AgentStep } from './round-plan.ts'
+import { isTriggerUnit } from './unit-dependencies.ts'
 
 export type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
 
@@ -17,8 +17,8 @@ export type ExecuteOptions = {
   readonly units: UnitManager
   /** Returns the unit file to write for a load. */
   readonly content: (unit: string) => LoadableUnit | undefined
-  readonly onDone: (step: Step | ReloadTask) => void
-  readonly onFailed: (step: Step | ReloadTask, error: unknown) => void
+  readonly onDone: (step: AgentStep | ReloadTask) => void
+  readonly onFailed: (step: AgentStep | ReloadTask, error: unknown) => void
   /** Called when an unload outlasts its timeout. It continues in the background until the promise resolves. */
   readonly onSlow: (unit: string, ended: Promise<void>) => void
   /** Whether a daemon-reload is still needed: there was none since fleetd started, or the last one failed. */
@@ -32,15 +32,15 @@ const unloadTimeoutMs = 500
 
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
 export async function executeSteps(
-  steps: readonly Step[],
+  steps: readonly AgentStep[],
   { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: ExecuteOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
   const skipped = new Set<string>()
   const triggersFirst = triggersThenOthers(steps).flat()
-  const of = (...kinds: readonly Step['kind'][]): readonly Step[] =>
+  const of = (...kinds: readonly AgentStep['kind'][]): readonly AgentStep[] =>
     triggersFirst.filter(({ kind }) => kinds.includes(kind))
 
-  const attempt = async (step: Step, work: () => Promise<void>): Promise<void> => {
+  const attempt = async (step: AgentStep, work: () => Promise<void>): Promise<void> => {
     if (skipped.has(step.unit)) return
     try {
       await work()
@@ -50,7 +50,7 @@ export async function executeSteps(
       onFailed(step, error)
     }
   }
-  const each = (some: readonly Step[], work: (step: Step) => Promise<void>): Promise<void> =>
+  const each = (some: readonly AgentStep[], work: (step: AgentStep) => Promise<void>): Promise<void> =>
     forEachLimited(some, callsAtOnce, (step) => attempt(step, () => work(step)))
 
   await Promise.all(
@@ -85,13 +85,14 @@ export async function executeSteps(
     }
   }
   await each(of('stop'), ({ unit }) => units.stop(unit))
-  const start = ({ kind, unit }: Step): Promise<void> => (kind === 'restart' ? units.restart(unit) : units.start(unit))
+  const start = ({ kind, unit }: AgentStep): Promise<void> =>
+    kind === 'restart' ? units.restart(unit) : units.start(unit)
   // systemd refuses to start a socket whose service is running, so all triggers are started before any service.
   for (const some of triggersThenOthers(starts)) await each(some, start)
   return { isReloadPending: isPending }
 }
 
-const triggersThenOthers = (steps: readonly Step[]): readonly (readonly Step[])[] => [
-  steps.filter(({ unit }) => isTrigger(unit)),
-  steps.filter(({ unit }) => !isTrigger(unit)),
+const triggersThenOthers = (steps: readonly AgentStep[]): readonly (readonly AgentStep[])[] => [
+  steps.filter(({ unit }) => isTriggerUnit(unit)),
+  steps.filter(({ unit }) => !isTriggerUnit(unit)),
 ]

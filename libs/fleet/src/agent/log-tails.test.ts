@@ -15,7 +15,7 @@ it('lines that come late are not waited for, and not lost', async () => {
   await expect.poll(() => words.of('web', 'run', 'text')).toEqual(['no such image'])
 })
 
-it('the lines of one run stand for those right after it, but not for a run of another text', async () => {
+it('cached lines serve the next runs of the same text, but not a run of another text', async () => {
   const words = createLogTails({ lastLines: async (_unit, run) => [run] }, clock, () => undefined)
   await expect.poll(() => words.of('web', 'first', 'old')).toEqual(['first'])
   expect(words.of('web', 'second', 'old')).toEqual(['first'])

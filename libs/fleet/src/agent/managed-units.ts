@@ -1,7 +1,7 @@
 /** Holds the state machine (`unit-fsm.ts`) of every unit that the agent knows, and summarises it for the publisher. */
 
 import type { UnitReason, UnitReport } from '@cluster/fleet-api'
-import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, next, type UnitEvent } from './unit-fsm.ts'
+import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, nextUnitState, type UnitEvent } from './unit-fsm.ts'
 
 /** The states of all units of this machine, by unit name. */
 export type ManagedUnits = ReturnType<typeof createManagedUnits>
@@ -11,7 +11,7 @@ export function createManagedUnits(takenOrders: Readonly<Record<string, string>>
   const units = new Map<string, ManagedUnit>()
   const get = (unit: string): ManagedUnit => units.get(unit) ?? initialUnit
   const dispatch = (unit: string, event: UnitEvent): ManagedUnit => {
-    const state = next(get(unit), event)
+    const state = nextUnitState(get(unit), event)
     if (isInitial(state)) units.delete(unit)
     else units.set(unit, state)
     return state
@@ -34,7 +34,7 @@ const isInitial = ({ lifecycle, activity, startJob, ...rest }: ManagedUnit): boo
   Object.values(rest).every((value) => value === undefined)
 
 /** Whether this machine has the unit, or has failed to load it. */
-export const isKnownHere = ({ lifecycle, failure }: ManagedUnit): boolean =>
+export const isLoadedOrFailed = ({ lifecycle, failure }: ManagedUnit): boolean =>
   lifecycle.kind !== 'absent' || failure !== undefined
 
 /** The part of a unit's state that the publisher needs. */
@@ -59,7 +59,7 @@ export type UnitSummary = {
 export const arrivalWindowMs = 1000
 
 /** @param registryHash hash of the unit's text in the registry */
-export function summarize(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
+export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
   const { activity, startJob, failure, refusal } = unit
   return {
     launchedHash: launchedHashOf(unit),

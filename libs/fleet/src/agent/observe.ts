@@ -4,14 +4,14 @@ import type { Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
 import { isUp, type UnitRuntime } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { isTimelyOrder } from '../registry/stored-value.ts'
+import { isPlausibleOrderTime } from '../registry/stored-value.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import type { Claims } from './claims.ts'
-import { type MachineBoot, staysEnded } from './ended-runs.ts'
+import { hasRunToCompletion, type MachineBoot } from './ended-runs.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import type { DueOrder } from './round-plan.ts'
-import { adoptedLifecycle, mayBelongHere } from './target.ts'
-import { requiredUnits, wasRefused } from './unit-dependencies.ts'
+import { adoptedLifecycle, isHereOrGlobal } from './target.ts'
+import { requiredUnits, wasTriggerStartRefused } from './unit-dependencies.ts'
 
 export type ObserveInput = {
   readonly runtimes: ReadonlyMap<string, UnitRuntime>
@@ -34,12 +34,12 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
   for (const [name, runtime] of runtimes) {
     const { lifecycle, startJob } = managed.get(name)
     if (lifecycle.kind === 'absent') {
-      const hasEnded = staysEnded(view.units.get(name), here)
+      const hasEnded = hasRunToCompletion(view.units.get(name), here)
       managed.dispatch(name, { type: 'adopted', lifecycle: adoptedLifecycle(name, runtime, checkpoint, hasEnded) })
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
-    if (wasRefused(name, runtime)) {
-      const target = targetKeyOf(view, name)
+    if (wasTriggerStartRefused(name, runtime)) {
+      const target = hashAndStateKey(view, name)
       managed.dispatch(name, { type: 'start-job-refused', target, nowMs, jitter: random.next() })
     } else managed.dispatch(name, { type: 'start-job-ended' })
   }
@@ -49,8 +49,8 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
     const after = managed.dispatch(name, {
       type: 'observed',
       runtime: runtimes.get(name),
-      target: targetKeyOf(view, name),
-      placement: stored === undefined ? 'destroyed' : mayBelongHere(stored, here.machine) ? 'here' : 'elsewhere',
+      target: hashAndStateKey(view, name),
+      placement: stored === undefined ? 'destroyed' : isHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
       hasOrders: view.orders.has(name),
     })
     if (before.failure !== after.failure) wasFailureCleared = true
@@ -59,7 +59,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
 }
 
 /** The unit's hash and target state as one key. Failures and back-offs end when it changes. */
-export function targetKeyOf({ units }: ClusterView, unit: string): string {
+export function hashAndStateKey({ units }: ClusterView, unit: string): string {
   const { hash, targetState } = units.get(unit) ?? {}
   return `${hash} ${targetState}`
 }
@@ -120,7 +120,7 @@ export function dueOrders(
     const { dueOrder, takenOrder = '' } = managed.get(name)
     const stored = view.orders
       .get(name)
-      ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isTimelyOrder(id, nowMs))
+      ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isPlausibleOrderTime(id, nowMs))
     const order = stored === undefined ? dueOrder : { ...stored, unit: name }
     if (order !== undefined && order.id > takenOrder) due.set(name, order)
   }

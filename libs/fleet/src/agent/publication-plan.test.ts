@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import {
-  afterChange,
-  nextChangeAtMs,
+  type LastPublished,
+  nextAllowedChangeAtMs,
   type PublicationInput,
-  type Published,
   planPublication,
+  rateLimitAfterChange,
   refreshAfterMs,
 } from './publication-plan.ts'
 
@@ -56,15 +56,15 @@ describe('what is published', () => {
     [30, 24_000],
     [10, 5000],
     [6, 3000],
-  ])('with a TTL of %i s is said again after %i ms', (ttl, ms) => expect(refreshAfterMs(ttl)).toBe(ms))
+  ])('with a TTL of %i s is refreshed after %i ms', (ttl, ms) => expect(refreshAfterMs(ttl)).toBe(ms))
 
   it('of a unit that changes all the time is five changes at once, then one a second', () => {
-    let last: Published = {}
+    let last: LastPublished = {}
     const at: number[] = []
     for (let nowMs = 0; nowMs < 4000; nowMs += 100) {
-      if (nextChangeAtMs(last) > nowMs) continue
+      if (nextAllowedChangeAtMs(last) > nowMs) continue
       at.push(nowMs)
-      last = { busyUntilMs: afterChange(last, nowMs) }
+      last = { busyUntilMs: rateLimitAfterChange(last, nowMs) }
     }
     expect(at).toEqual([0, 100, 200, 300, 400, 1000, 2000, 3000])
   })

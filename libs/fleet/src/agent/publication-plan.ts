@@ -12,12 +12,12 @@ export type PublicationTask =
   /** Creates the `job-state` key, which says that this machine has launched the unit. */
   | { readonly kind: 'start-heartbeat'; readonly unit: string }
   | { readonly kind: 'refresh-heartbeat'; readonly unit: string }
-  /** Records the time of a stop without a write. The heartbeat is removed `stopDelayMs` later. */
+  /** Records the time of a stop without a write. The heartbeat is removed `stopReportDelayMs` later. */
   | { readonly kind: 'note-stop'; readonly unit: string }
   | { readonly kind: 'stop-heartbeat'; readonly unit: string }
 
 /** What the publisher last wrote for a unit, and when. */
-export type Published = {
+export type LastPublished = {
   readonly state?: { readonly value: UnitState; readonly atMs: number } | undefined
   readonly heartbeatAtMs?: number | undefined
   /** When the publisher first saw the unit stopped while its heartbeat was still published. */
@@ -31,19 +31,21 @@ export type Published = {
  * the unit is *launched*, and then sets `launched` (trap 25). If it saw the stop at once, it would wait for ever.
  * fleet's agents delay stops by the same time (trap 4).
  */
-export const stopDelayMs = 1000
+export const stopReportDelayMs = 1000
 
 /** Rate limit for a flapping unit: one change per second, with a burst of `changesAtOnce`. */
 const changeEveryMs = 1000
 const changesAtOnce = 5
 
 /** When the next change of a unit's state may be published. */
-export const nextChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: Published): number =>
+export const nextAllowedChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished): number =>
   busyUntilMs - (changesAtOnce - 1) * changeEveryMs
 
 /** The new `busyUntilMs` after a change was published. */
-export const afterChange = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: Published, nowMs: number): number =>
-  Math.max(busyUntilMs, nowMs) + changeEveryMs
+export const rateLimitAfterChange = (
+  { busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished,
+  nowMs: number,
+): number => Math.max(busyUntilMs, nowMs) + changeEveryMs
 
 export type PublicationInput = {
   /** The state to publish for each unit. */
@@ -52,7 +54,7 @@ export type PublicationInput = {
   readonly undecided: ReadonlySet<string>
   /** Units that were started and not stopped since. */
   readonly launched: ReadonlySet<string>
-  readonly published: ReadonlyMap<string, Published>
+  readonly published: ReadonlyMap<string, LastPublished>
   readonly nowMs: number
   /** Keys older than this are refreshed. */
   readonly refreshMs: number
@@ -69,7 +71,7 @@ export function planPublication(input: PublicationInput): ReadonlyMap<string, re
     if (state !== undefined) {
       const isDue = last?.state === undefined || nowMs - last.state.atMs >= refreshMs
       const isNews = last?.state === undefined || !isSameState(last.state.value, state)
-      if (isNews && (isDue || nextChangeAtMs(last) <= nowMs)) tasks.push({ kind: 'put-state', unit, state })
+      if (isNews && (isDue || nextAllowedChangeAtMs(last) <= nowMs)) tasks.push({ kind: 'put-state', unit, state })
       else if (isDue) tasks.push({ kind: 'refresh-state', unit, state })
     } else if (last?.state !== undefined) {
       tasks.push({ kind: 'remove-state', unit })
@@ -83,7 +85,8 @@ export function planPublication(input: PublicationInput): ReadonlyMap<string, re
       const { stoppedAtMs } = last
       const isThere = state !== undefined
       if (isThere && stoppedAtMs === undefined) tasks.push({ kind: 'note-stop', unit })
-      else if (!isThere || nowMs - (stoppedAtMs ?? nowMs) >= stopDelayMs) tasks.push({ kind: 'stop-heartbeat', unit })
+      else if (!isThere || nowMs - (stoppedAtMs ?? nowMs) >= stopReportDelayMs)
+        tasks.push({ kind: 'stop-heartbeat', unit })
     }
     if (tasks.length > 0) plan.set(unit, tasks)
   }

@@ -11,14 +11,14 @@ import { type EndedRun, encodeEndedRun } from '../registry/codec.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
-  afterChange,
   isSameState,
-  nextChangeAtMs,
+  type LastPublished,
+  nextAllowedChangeAtMs,
   type PublicationTask,
-  type Published,
   planPublication,
+  rateLimitAfterChange,
   refreshAfterMs,
-  stopDelayMs,
+  stopReportDelayMs,
 } from './publication-plan.ts'
 import { createReporter } from './reporter.ts'
 
@@ -37,7 +37,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
   const trigger = createTrigger(clock)
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const report = createReporter(here, createLogTails(units, clock, trigger.notify))
-  const published = new Map<string, Published>()
+  const published = new Map<string, LastPublished>()
   /** The `ended` values that were written but are not in the view yet. */
   const writtenEnds = new Map<string, string>()
 
@@ -69,16 +69,19 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
   /** Makes one write, and returns the change to what is published of the unit. */
   const execute = async (
     task: PublicationTask,
-    last: Published,
+    last: LastPublished,
     signal: AbortSignal,
-  ): Promise<Published | undefined> => {
+  ): Promise<LastPublished | undefined> => {
     const { unit } = task
     const nowMs = clock.monotonicMs()
     switch (task.kind) {
       case 'put-state': {
         await registry.publishState(unit, task.state, stateTtlSeconds, signal)
         const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)
-        return { state: { value: task.state, atMs: nowMs }, ...(isChange && { busyUntilMs: afterChange(last, nowMs) }) }
+        return {
+          state: { value: task.state, atMs: nowMs },
+          ...(isChange && { busyUntilMs: rateLimitAfterChange(last, nowMs) }),
+        }
       }
       case 'refresh-state':
         await registry.refreshState(unit, task.state, stateTtlSeconds, signal)
@@ -114,7 +117,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
     await registry.keys.ended(unit).set(end, { signal })
     writtenEnds.set(unit, textOfEnd(end))
     const last = published.get(unit) ?? {}
-    published.set(unit, { ...last, busyUntilMs: afterChange(last, clock.monotonicMs()) })
+    published.set(unit, { ...last, busyUntilMs: rateLimitAfterChange(last, clock.monotonicMs()) })
   }
 
   const round = async (signal: AbortSignal): Promise<number> => {
@@ -147,7 +150,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
     const changedEnds = [...ends].filter(
       ([unit, end]) =>
         textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)) &&
-        nextChangeAtMs(published.get(unit) ?? {}) <= nowMs,
+        nextAllowedChangeAtMs(published.get(unit) ?? {}) <= nowMs,
     )
     await forEachLimited(changedEnds, writesAtOnce, ([unit, end]) => attempt(unit, () => keepEnd(unit, end, signal)))
     let nextMs = Math.min(refreshMs, changesAtMs - nowMs)
@@ -177,9 +180,9 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
 const textOfEnd = (end: EndedRun | undefined): string => (end === undefined ? '' : encodeEndedRun(end))
 
 /** When a unit may need its next write without any event: a refresh, a delayed stop, or a rate-limited change. */
-function nextWriteAtMs(last: Published, nowMs: number, refreshMs: number): number {
+function nextWriteAtMs(last: LastPublished, nowMs: number, refreshMs: number): number {
   const refreshAtMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs) + refreshMs
-  const stopAtMs = (last.stoppedAtMs ?? Number.POSITIVE_INFINITY) + stopDelayMs
-  const changeAtMs = nextChangeAtMs(last)
+  const stopAtMs = (last.stoppedAtMs ?? Number.POSITIVE_INFINITY) + stopReportDelayMs
+  const changeAtMs = nextAllowedChangeAtMs(last)
   return Math.min(refreshAtMs, stopAtMs, changeAtMs > nowMs ? changeAtMs : Number.POSITIVE_INFINITY)
 }

@@ -23,7 +23,7 @@ export type RegistrationStatus = 'joining' | 'registered' | 'displaced'
  * TTL of the machine key during a restart of fleetd, which may have to open an embedded store on a machine that is busy
  * upgrading.
  */
-export const restartSeconds = 20
+export const restartTtlSeconds = 20
 
 export type Registration = ReturnType<typeof createRegistration>
 
@@ -129,7 +129,7 @@ export function createRegistration(options: RegistrationOptions) {
     const nowMs = clock.monotonicMs()
     const isFirst = refusedSinceMs === undefined
     refusedSinceMs ??= nowMs
-    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, restartSeconds)) * 1000
+    if (isFirst) expiredMs = nowMs + Math.max(ttlSeconds, Math.min(found?.ttlSeconds ?? 0, restartTtlSeconds)) * 1000
     const isAlive = nowMs > expiredMs + 1000
     if (isDisplaced || (!isFirst && !isAlive)) return
     isDisplaced = isAlive

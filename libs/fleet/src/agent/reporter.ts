@@ -10,7 +10,7 @@ import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { PublicationInput } from './publication-plan.ts'
 import { checkStart, type StartCheck } from './start-check.ts'
-import { mayBelongHere } from './target.ts'
+import { isHereOrGlobal } from './target.ts'
 
 /** Everything that this machine has to publish about its units at one moment. */
 export type MachineReport = Pick<PublicationInput, 'states' | 'undecided' | 'launched'> & {
@@ -97,7 +97,7 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
       const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined }, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
-      const isTargetLaunched = stored?.targetState === 'launched' && mayBelongHere(stored, machine)
+      const isTargetLaunched = stored?.targetState === 'launched' && isHereOrGlobal(stored, machine)
       const startInput = { state, options, isTargetLaunched, launchedHash, startId, hasStepFailed, nowMs }
       const check = checkStart(lastCheck, startInput)
       if (check !== undefined) checks.set(unit, check)

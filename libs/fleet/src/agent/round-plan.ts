@@ -15,12 +15,12 @@ import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
 /** A task of the agent, with the ID of the order that it carries out, if any. */
-export type Step = UnitTask & { readonly order?: string }
+export type AgentStep = UnitTask & { readonly order?: string }
 
 export type DueOrder = Pick<UnitOrder, 'kind'> & { readonly id: string; readonly unit: string }
 
 export type RoundPlan = {
-  readonly steps: readonly Step[]
+  readonly steps: readonly AgentStep[]
   /** The units whose start is held back, each with the reason. */
   readonly held: ReadonlyMap<string, UnitReason>
 }
@@ -40,7 +40,7 @@ export type RoundInput = {
 }
 
 /** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
-export const awaitsFollower = 'comes-along'
+export const awaitsFollowerKind = 'comes-along'
 
 /** Returns the steps and the held starts. `executeSteps` sorts the steps into phases. */
 export function planRound(input: RoundInput): RoundPlan {
@@ -49,10 +49,10 @@ export function planRound(input: RoundInput): RoundPlan {
   let steps = withOrders(tasks, orders)
 
   const leaving = unitsUpElsewhere(input)
-  const coming = steps.some(isStart) ? followersOf(input) : new Set<string>()
+  const coming = steps.some(isStartOrRestart) ? followersOf(input) : new Set<string>()
   if (leaving.size + coming.size > 0) {
     const started = startedAlong(view, [...input.wanted, ...coming])
-    for (const { unit } of steps.filter((step) => isStart(step) && !isUp(runtimes, step.unit))) {
+    for (const { unit } of steps.filter((step) => isStartOrRestart(step) && !isUp(runtimes, step.unit))) {
       const along = [...started(unit)]
       const late = along.find((name) => leaving.has(name))
       const machine = late === undefined ? undefined : leaving.get(late)
@@ -60,15 +60,17 @@ export function planRound(input: RoundInput): RoundPlan {
       if (late !== undefined && machine !== undefined) held.set(unit, stillElsewhere(unit, late, machine))
       else if (next !== undefined && input.mayWait(unit)) {
         const text = `waits a moment for ${next}, which it starts and which follows it here`
-        held.set(unit, { kind: awaitsFollower, text })
+        held.set(unit, { kind: awaitsFollowerKind, text })
       }
     }
   }
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
-  steps = steps.filter((step) => !(isStart(step) && held.has(step.unit)))
+  steps = steps.filter((step) => !(isStartOrRestart(step) && held.has(step.unit)))
   // systemd refuses to start a socket whose service is already running. Stop the service first; it is started again
   // after the socket.
-  const starts = steps.filter((step) => step.kind === 'restart' || (isStart(step) && !isUp(runtimes, step.unit)))
+  const starts = steps.filter(
+    (step) => step.kind === 'restart' || (isStartOrRestart(step) && !isUp(runtimes, step.unit)),
+  )
   for (const { unit } of starts) {
     const service = unit.endsWith('.socket') ? triggeredBy(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
@@ -76,13 +78,13 @@ export function planRound(input: RoundInput): RoundPlan {
     // Do not stop the service before the socket is loaded: it may never load, or already be active because it is being
     // adopted.
     if (runtimes.get(unit)?.loadState !== 'loaded') {
-      steps = steps.filter((step) => !(isStart(step) && step.unit === unit))
+      steps = steps.filter((step) => !(isStartOrRestart(step) && step.unit === unit))
       continue
     }
     const text = `${service} runs without it, and has to end before ${unit} can start`
     held.set(unit, { kind: 'service-runs', text, about: service })
     const isLeaving = steps.some((step) => step.unit === service && (step.kind === 'unload' || step.kind === 'stop'))
-    steps = steps.filter((step) => !(isStart(step) && (step.unit === unit || step.unit === service)))
+    steps = steps.filter((step) => !(isStartOrRestart(step) && (step.unit === unit || step.unit === service)))
     if (isLeaving || runtime.activeState === 'deactivating') continue
     steps = [...steps, { kind: 'stop', unit: service, reason: `${unit} has to listen before its service runs` }]
   }
@@ -90,7 +92,7 @@ export function planRound(input: RoundInput): RoundPlan {
 }
 
 /** Whether a step starts or restarts its unit. */
-export const isStart = ({ kind }: Step): boolean => kind === 'start' || kind === 'restart'
+export const isStartOrRestart = ({ kind }: AgentStep): boolean => kind === 'start' || kind === 'restart'
 
 const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean =>
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
@@ -99,10 +101,10 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean
  * Attaches each order to the unit's start, stop or restart task, or adds a step for it. The target state wins: an order
  * does not start a unit that is about to be stopped or unloaded.
  */
-function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): readonly Step[] {
+function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): readonly AgentStep[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))
   const done = new Set<string>()
-  const steps = tasks.map((task): Step => {
+  const steps = tasks.map((task): AgentStep => {
     const order = byUnit.get(task.unit)
     if (order === undefined || task.kind === 'load' || task.kind === 'unload') return task
     done.add(task.unit)
@@ -111,7 +113,7 @@ function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): re
   const leaving = new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unload' ? [unit] : [])))
   const own = orders
     .filter(({ unit }) => !done.has(unit) && !leaving.has(unit))
-    .map(({ id, kind, unit }): Step => ({ kind, unit, reason: `somebody ordered a ${kind}`, order: id }))
+    .map(({ id, kind, unit }): AgentStep => ({ kind, unit, reason: `somebody ordered a ${kind}`, order: id }))
   return [...steps, ...own]
 }
 
@@ -133,10 +135,10 @@ function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): Readon
 
 /** Starts that would run a unit with `AtMostOne=true` which this machine has not claimed yet. */
 function* startsWithoutClaim(
-  steps: readonly Step[],
+  steps: readonly AgentStep[],
   { wanted, view, ownId, claimOf }: RoundInput,
 ): Iterable<readonly [string, UnitReason]> {
-  const starts = steps.filter(isStart)
+  const starts = steps.filter(isStartOrRestart)
   if (starts.length === 0) return
   const started = startedAlong(view, [...wanted])
   for (const { unit } of starts) {

@@ -9,11 +9,11 @@ import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type BackOff, backOffAfterFailure, remainingMs, retryDelaysOf } from './back-off.ts'
+import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysOf } from './back-off.ts'
 import { executeSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
-import { targetKeyOf } from './observe.ts'
-import { isStart, type Step } from './round-plan.ts'
+import { hashAndStateKey } from './observe.ts'
+import { type AgentStep, isStartOrRestart } from './round-plan.ts'
 import { backOffKeyOf, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache' | 'checkpointer' | 'events'> & {
@@ -56,19 +56,19 @@ export function createStepRunner(options: StepRunnerOptions) {
     reloadBackOff = backOffAfterFailure(reloadBackOff, 'reload', nowMs, random.next())
     return reloadBackOff
   }
-  const backOffUnit = (step: Step, error: unknown, view: ClusterView, nowMs: number): BackOff | undefined => {
+  const backOffUnit = (step: AgentStep, error: unknown, view: ClusterView, nowMs: number): BackOff | undefined => {
     const { unit } = step
     const reason = diagnoseError(unit, view.units.get(unit)?.text ?? '', error)
-    const target = targetKeyOf(view, unit)
+    const target = hashAndStateKey(view, unit)
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
   }
 
-  return async (steps: readonly Step[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
+  return async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysOf(steps, {
       remainingMs: (step) =>
-        remainingMs(managed.get(step.unit).backOff, backOffKeyOf(step, targetKeyOf(view, step.unit)), nowMs),
-      reloadRemainingMs: isReloadPending ? remainingMs(reloadBackOff, 'reload', nowMs) : 0,
+        backOffRemainingMs(managed.get(step.unit).backOff, backOffKeyOf(step, hashAndStateKey(view, step.unit)), nowMs),
+      reloadRemainingMs: isReloadPending ? backOffRemainingMs(reloadBackOff, 'reload', nowMs) : 0,
     })
     let retryInMs = Math.min(...delays.values())
     const ready = steps.filter(({ unit }) => !delays.has(unit))
@@ -76,7 +76,7 @@ export function createStepRunner(options: StepRunnerOptions) {
 
     const starts = ready.flatMap((step) => {
       const target = targets.get(step.unit)
-      return isStart(step) && target?.targetState === 'launched' ? [[step.unit, target.hash] as const] : []
+      return isStartOrRestart(step) && target?.targetState === 'launched' ? [[step.unit, target.hash] as const] : []
     })
     const orders = ready.flatMap(({ unit, order }) => (order === undefined ? [] : [[unit, order] as const]))
     if (starts.length > 0 || orders.length > 0) {
@@ -122,7 +122,7 @@ export function createStepRunner(options: StepRunnerOptions) {
   }
 }
 
-function doneEvent(step: Step, target: TargetUnit | undefined, view: ClusterView, jobId: number): UnitEvent {
+function doneEvent(step: AgentStep, target: TargetUnit | undefined, view: ClusterView, jobId: number): UnitEvent {
   const { kind, order } = step
   const hash = view.units.get(step.unit)?.hash
   const launchedHash = target?.targetState === 'launched' ? target.hash : undefined

@@ -4,7 +4,7 @@ import { type AgentState, type CurrentUnit, type MachineTarget, type Policy, tar
 import type { UnitRuntime } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
-import { wasRefused } from './unit-dependencies.ts'
+import { wasTriggerStartRefused } from './unit-dependencies.ts'
 import { hashOf, type Lifecycle, launchedHashOf, type ManagedUnit } from './unit-fsm.ts'
 
 export type OwnMachineInput = {
@@ -14,7 +14,7 @@ export type OwnMachineInput = {
 }
 
 /** Whether a unit may belong on this machine: scheduled here, or global. */
-export const mayBelongHere = (unit: RegistryUnit | undefined, ownId: string): boolean =>
+export const isHereOrGlobal = (unit: RegistryUnit | undefined, ownId: string): boolean =>
   unit !== undefined && (unit.machine === ownId || unit.requirements.global)
 
 /**
@@ -23,7 +23,7 @@ export const mayBelongHere = (unit: RegistryUnit | undefined, ownId: string): bo
  */
 export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineInput, policy: Policy): MachineTarget {
   const effective = overlayMetadata(metadata, view.dynamicMetadata.get(id))
-  const units = [...view.units.values()].filter((unit) => mayBelongHere(unit, id))
+  const units = [...view.units.values()].filter((unit) => isHereOrGlobal(unit, id))
   const own = { id, metadata: effective, isRegistered: view.machines.has(id) }
   return targetUnits({ machines: [], units }, own, policy)
 }
@@ -63,7 +63,7 @@ export function currentUnitsOf(
     const state = agentStates[unit.lifecycle.kind]
     return {
       name,
-      state: state === 'launched' && wasRefused(name, runtime) ? 'loaded' : state,
+      state: state === 'launched' && wasTriggerStartRefused(name, runtime) ? 'loaded' : state,
       hash: runtime.hash ?? hashOf(unit),
       launchedHash: launchedHashOf(unit),
     }

@@ -12,14 +12,21 @@ const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 const triggerTypes: ReadonlySet<string> = new Set(['socket', 'timer', 'path', 'automount'])
 
 /** Whether the unit is a socket, timer, path or automount. */
-export const isTrigger = (name: string): boolean => triggerTypes.has(typeOf(name))
+export const isTriggerUnit = (name: string): boolean => triggerTypes.has(typeOf(name))
 
 /**
  * Whether a trigger's start job failed because the unit that it activates is not loaded or already runs. This is
  * temporary: the agent's other steps resolve it.
  */
-export const wasRefused = (name: string, { activeState, job }: Pick<UnitRuntime, 'activeState' | 'job'>): boolean =>
-  isTrigger(name) && activeState === 'inactive' && job !== undefined && job.kind !== 'stop' && job.result === 'failed'
+export const wasTriggerStartRefused = (
+  name: string,
+  { activeState, job }: Pick<UnitRuntime, 'activeState' | 'job'>,
+): boolean =>
+  isTriggerUnit(name) &&
+  activeState === 'inactive' &&
+  job !== undefined &&
+  job.kind !== 'stop' &&
+  job.result === 'failed'
 
 /** The units that this unit pulls in when it starts (`Requires=`, `Wants=`, …) or activates later. */
 export const pulledInUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>

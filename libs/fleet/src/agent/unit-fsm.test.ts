@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createManagedUnits } from './managed-units.ts'
-import { awaitsFollower, type Step } from './round-plan.ts'
-import { initialUnit, type ManagedUnit, next, type UnitEvent } from './unit-fsm.ts'
+import { type AgentStep, awaitsFollowerKind } from './round-plan.ts'
+import { initialUnit, type ManagedUnit, nextUnitState, type UnitEvent } from './unit-fsm.ts'
 
-const after = (...events: readonly UnitEvent[]): ManagedUnit => events.reduce(next, initialUnit)
+const after = (...events: readonly UnitEvent[]): ManagedUnit => events.reduce(nextUnitState, initialUnit)
 
 const target = 'h1 launched'
 const reason = { kind: 'refused', text: 'systemd refused' }
@@ -12,7 +12,7 @@ const loaded: UnitEvent = { type: 'loaded', hash: 'h1', hasEndedElsewhere: false
 const started: UnitEvent = { type: 'started', jobId: 1, launchedHash: 'h1' }
 const jobEnded: UnitEvent = { type: 'start-job-ended' }
 const refused = (nowMs: number): UnitEvent => ({ type: 'start-job-refused', target, nowMs, jitter: 0 })
-const failed = (step: Partial<Step>): UnitEvent => ({
+const failed = (step: Partial<AgentStep>): UnitEvent => ({
   type: 'step-failed',
   step: { kind: 'start', unit: 'a.service', reason: '', ...step },
   reason,
@@ -80,9 +80,15 @@ it.each<[string, boolean, UnitEvent]>([
 })
 
 it('a hold ends the back-off, and the wait for a follower counts from its first hold', () => {
-  const unit = after(loaded, failed({}), held('at-most-one', 1), held(awaitsFollower, 2), held(awaitsFollower, 3))
+  const unit = after(
+    loaded,
+    failed({}),
+    held('at-most-one', 1),
+    held(awaitsFollowerKind, 2),
+    held(awaitsFollowerKind, 3),
+  )
   expect(unit).toMatchObject({ activity: { kind: 'held', followerWaitSinceMs: 2 }, backOff: undefined })
-  expect(next(unit, { type: 'released' }).activity).toEqual({ kind: 'idle' })
+  expect(nextUnitState(unit, { type: 'released' }).activity).toEqual({ kind: 'idle' })
 })
 
 it('a slow unload outlasts its round', () => {
@@ -94,7 +100,7 @@ it('a slow unload outlasts its round', () => {
     { type: 'released' },
   )
   expect(unit.activity).toEqual({ kind: 'unloading' })
-  expect(next(unit, { type: 'slow-unload-ended' }).activity).toEqual({ kind: 'idle' })
+  expect(nextUnitState(unit, { type: 'slow-unload-ended' }).activity).toEqual({ kind: 'idle' })
 })
 
 it('an inherited order never replaces a later one', () => {
@@ -103,7 +109,14 @@ it('an inherited order never replaces a later one', () => {
 
 it('whatever happened to a unit, it is forgotten once it is destroyed and unloaded', () => {
   const event = fc.constantFrom<UnitEvent>(
-    ...[loaded, started, jobEnded, refused(0), observed({ runtime: { invocationId: 'i1' } }), held(awaitsFollower, 0)],
+    ...[
+      loaded,
+      started,
+      jobEnded,
+      refused(0),
+      observed({ runtime: { invocationId: 'i1' } }),
+      held(awaitsFollowerKind, 0),
+    ],
     ...[failed({}), failed({ kind: 'load' }), failed({ kind: 'stop', order: '3' })],
     { type: 'interrupted' },
     { type: 'permit-checked', isResumed: true },

@@ -1,5 +1,5 @@
 /**
- * The agent's state machine for one unit: what the agent knows beyond what systemd reports. `next` is the only function
+ * The agent's state machine for one unit: what the agent knows beyond what systemd reports. `nextUnitState` is the only function
  * that changes this state. Pure: time and jitter arrive in the events.
  *
  * Three parts of the state change independently:
@@ -13,7 +13,7 @@ import type { UnitReason, UnitReport } from '@cluster/fleet-api'
 import type { UnitRuntime } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import { type BackOff, backOffAfterFailure } from './back-off.ts'
-import { awaitsFollower, type DueOrder, isStart, type Step } from './round-plan.ts'
+import { type AgentStep, awaitsFollowerKind, type DueOrder, isStartOrRestart } from './round-plan.ts'
 
 /** How far the agent has brought the unit. `hash` is the hash of the file on disk, as last read or written. */
 export type Lifecycle =
@@ -44,7 +44,7 @@ export type StepFailure = Pick<UnitReport, 'job'> & {
   readonly invocation: string | undefined
 }
 
-/** The state of one unit. Wherever a `target` appears, it is a value of `targetKeyOf`. */
+/** The state of one unit. Wherever a `target` appears, it is a value of `hashAndStateKey`. */
 export type ManagedUnit = {
   readonly lifecycle: Lifecycle
   readonly activity: Activity
@@ -76,7 +76,7 @@ type Observed = {
   readonly hasOrders: boolean
 }
 
-type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: Step; readonly reason: UnitReason }
+type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentStep; readonly reason: UnitReason }
 
 /** Everything that can happen to a unit. `order` is the ID of the order that a step carried out. */
 export type UnitEvent =
@@ -117,7 +117,7 @@ const noJob: StartJob = { kind: 'none' }
 export const initialUnit: ManagedUnit = { lifecycle: absent, activity: idle, startJob: noJob }
 
 /** The state after an event. An event that does not apply in the current state leaves it unchanged. */
-export const next = (unit: ManagedUnit, event: UnitEvent): ManagedUnit =>
+export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit =>
   match(event)
     .returnType<ManagedUnit>()
     .with({ type: 'observed' }, (observed) => afterObservation(unit, observed))
@@ -145,7 +145,7 @@ export const next = (unit: ManagedUnit, event: UnitEvent): ManagedUnit =>
     .with({ type: 'order-due' }, ({ order }) => ({ ...unit, dueOrder: order }))
     .with({ type: 'held' }, ({ reason, nowMs }) => {
       const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
-      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitsFollower ? nowMs : undefined)
+      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitsFollowerKind ? nowMs : undefined)
       // Waiting for another unit is not a failure of this one, so the back-off ends.
       return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
     })
@@ -185,7 +185,7 @@ export const launchedHashOf = ({ lifecycle }: ManagedUnit): string | undefined =
   lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
 
 /** The key that a back-off counts failures for. An unload has its own, so that a unit that cannot start leaves at once. */
-export const backOffKeyOf = ({ kind }: Pick<Step, 'kind'>, target: string): string =>
+export const backOffKeyOf = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 
 const leave = (unit: ManagedUnit, activity: Activity['kind']): ManagedUnit =>
@@ -240,7 +240,7 @@ function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
   const job: UnitReport['job'] =
     step.kind === 'load' ? undefined : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
   const failure = { reason, job, target, invocation: unit.invocation }
-  if (isStart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
+  if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
   const backOff = backOffAfterFailure(unit.backOff, backOffKeyOf(step, target), nowMs, jitter)
   return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }
 }

@@ -35,7 +35,7 @@ export type ApiContext = {
   readonly logins: Logins
   /** For the `Server` header: `fleetd/VERSION`. */
   readonly version: string
-  /** Whether the machine is registered and the store answers. If not, all routes but `alwaysAnswered` give 503. */
+  /** Whether the machine is registered and the store answers. If not, all routes but `pathsServedWithoutStore` give 503. */
   readonly isServing: () => boolean
   /** The error of the last failed attempt to register this machine; `undefined` if there is none. */
   readonly trouble: () => unknown
@@ -53,7 +53,7 @@ export type ApiContext = {
 }
 
 /** Checks a further right of the caller. Returns the reply for a denial, or `undefined` if the caller has the right. */
-export type Guard = (access: FleetAccess) => ErrorReply | undefined
+export type AccessCheck = (access: FleetAccess) => ErrorReply | undefined
 
 /** One request, after the router has checked the route's right and decoded its input. */
 export type RouteCall<Input = unknown> = {
@@ -63,7 +63,7 @@ export type RouteCall<Input = unknown> = {
   readonly input: Input
   readonly request: HttpRequest
   readonly signal: AbortSignal
-  readonly guard: Guard
+  readonly guard: AccessCheck
   /** Adds the requested change to the audit entry, where method and path do not show it. Never pass a secret. */
   readonly noteChange: (change: string) => void
 }

@@ -108,7 +108,7 @@ const discoveryDocument: JsonValue = {
 }
 
 /** Like the original, it refuses other methods with 400, and sends the document without a `Content-Length`. */
-export const discovery: RouteHandler<'discovery'> = (_, { request }) => {
+export const getDiscoveryDocument: RouteHandler<'discovery'> = (_, { request }) => {
   if (request.method !== 'GET') return errorReply(400, 'only HTTP GET supported against this resource')
   return (async function* () {
     yield renderGoJson(discoveryDocument)

@@ -14,15 +14,15 @@ type SchemaShape = {
  * a name counts. Without this, the schema would discard `machineId` for `machineID`, and an order for one machine would
  * go to all.
  */
-export function foldFields({ entries, wrapped, item }: SchemaShape, json: unknown): unknown {
-  if (wrapped !== undefined) return foldFields(wrapped, json)
-  if (Array.isArray(json)) return item === undefined ? json : json.map((one) => foldFields(item, one))
+export function normalizeFieldCase({ entries, wrapped, item }: SchemaShape, json: unknown): unknown {
+  if (wrapped !== undefined) return normalizeFieldCase(wrapped, json)
+  if (Array.isArray(json)) return item === undefined ? json : json.map((one) => normalizeFieldCase(item, one))
   if (entries === undefined || typeof json !== 'object' || json === null) return json
   const given = new Map(Object.entries(json).map(([key, value]) => [foldGoName(key), value]))
   return Object.fromEntries(
     Object.entries(entries).flatMap(([name, schema]) => {
       const value: unknown = given.get(foldGoName(name))
-      return value === undefined || value === null ? [] : [[name, foldFields(schema, value)]]
+      return value === undefined || value === null ? [] : [[name, normalizeFieldCase(schema, value)]]
     }),
   )
 }

@@ -4,7 +4,7 @@ import { renderGoJson } from '@cluster/go-text'
 import { deleteUser, listAccess, putUser, switchAccess } from './access.ts'
 import { getBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
-import { discovery } from './discovery.ts'
+import { getDiscoveryDocument } from './discovery.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { orderUnit } from './orders.ts'
@@ -15,10 +15,10 @@ import { addStoreMember, getStore, removeStoreMember } from './store.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
 import { whatIf } from './what-if.ts'
-import { why } from './why.ts'
+import { explainPlacement } from './why.ts'
 
 export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
-  discovery,
+  discovery: getDiscoveryDocument,
   listMachines,
   changeMetadata: patchMachines,
   listStates,
@@ -34,7 +34,7 @@ export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
   metrics: ({ metricsText }) => metricsText?.() ?? errorReply(404, ''),
   openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
   putUnitText,
-  why,
+  why: explainPlacement,
   order: orderUnit,
   readLog,
   watch: watchCluster,

@@ -9,7 +9,7 @@ import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { pagedReply, sortedValues } from './pages.ts'
-import { fieldOf, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
+import { caseInsensitiveField, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
 export const listMachines: RouteHandler<'listMachines'> = (context, call) =>
@@ -56,7 +56,7 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
   const fields = readStringFields(item, 'machineMetadataOp', ['op', 'path'])
   if (!fields.ok) return fields
   const { op, path } = fields.value
-  const value = textOf(fieldOf(item, 'value'))
+  const value = textOf(caseInsensitiveField(item, 'value'))
   if (value === undefined) return err('invalid value: expect text, or an object with text under "value"')
   if (!['add', 'remove', 'replace'].includes(op)) return err('invalid op: expect add, remove, or replace')
   const [, machine, name] = pathForm.exec(path) ?? []
@@ -74,6 +74,6 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
 function textOf(value: unknown): string | undefined {
   if (value === undefined || typeof value === 'string') return value ?? ''
   if (!isJsonObject(value)) return undefined
-  const inner = fieldOf(value, 'value') ?? ''
+  const inner = caseInsensitiveField(value, 'value') ?? ''
   return typeof inner === 'string' ? inner : undefined
 }

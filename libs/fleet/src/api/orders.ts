@@ -6,10 +6,10 @@
 import type { UnitOrder } from '@cluster/fleet-api'
 import type { ClusterView, RegistryOrder, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import { isTimelyOrder } from '../registry/stored-value.ts'
+import { isPlausibleOrderTime } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { lookUpUnit, noSuchUnit, readableUnit } from './units.ts'
+import { lookUpUnit, noSuchUnit, requireReadableUnit } from './units.ts'
 
 /** Limit on compare-and-swap attempts, when other clients give orders for the same unit concurrently. */
 const attemptsMax = 10
@@ -19,7 +19,7 @@ export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { na
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await lookUpUnit(registry, name, signal)
     if (stored === undefined) return noSuchUnit()
-    const unit = readableUnit(stored, name)
+    const unit = requireReadableUnit(stored, name)
     const objection = await whyUndeliverable(input, unit, stored, registry, signal)
     if (objection !== undefined) return errorReply(409, objection)
     const { kind, machineId: machine } = input
@@ -65,6 +65,6 @@ async function whyUndeliverable(
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')
-  const latest = Math.max(0, ...[...given, ...taken].filter((id) => isTimelyOrder(id, nowMs)).map(Number))
+  const latest = Math.max(0, ...[...given, ...taken].filter((id) => isPlausibleOrderTime(id, nowMs)).map(Number))
   return String(Math.max(Math.floor(nowMs), latest + 1)).padStart(13, '0')
 }

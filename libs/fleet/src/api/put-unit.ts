@@ -9,7 +9,13 @@ import { checkUnit, problemText } from '@cluster/unit-file'
 import { clusterStateOf } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteCall, RouteHandler } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
-import { checkContent, checkContentType, checkTargetState, readUnitRequest, type UnitRequest } from './unit-request.ts'
+import {
+  checkContentType,
+  checkTargetState,
+  readUnitRequest,
+  type UnitRequest,
+  validateUnitContent,
+} from './unit-request.ts'
 import { authorizeContent } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
@@ -62,7 +68,7 @@ async function writeUnit(
     if (stored === undefined) return err(errorReply(409, 'unit does not exist and options field empty'))
     return retarget()
   }
-  const checked = checkContent(name, options)
+  const checked = validateUnitContent(name, options)
   if (!checked.ok) return checked
   const { warnings, ...content } = checked.value
   if (storedHash === content.hash) return retarget()

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { fieldOf, readFirstJson } from './read-json.ts'
+import { caseInsensitiveField, readFirstJson } from './read-json.ts'
 
 it('reads the first value and ignores the rest', () => {
   fc.assert(
@@ -71,6 +71,6 @@ it('refuses deep nesting without a stack overflow', () => {
 })
 
 it('takes the last field of a name, ignores case, and treats null as absent', () => {
-  expect(fieldOf({ Name: 'a', NAME: 'b' }, 'name')).toBe('b')
-  expect(fieldOf({ name: null }, 'name')).toBeUndefined()
+  expect(caseInsensitiveField({ Name: 'a', NAME: 'b' }, 'name')).toBe('b')
+  expect(caseInsensitiveField({ name: null }, 'name')).toBeUndefined()
 })

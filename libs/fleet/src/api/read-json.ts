@@ -6,13 +6,13 @@
 import { foldGoName, parseFirstGoJson, plainValue } from '@cluster/go-text'
 import { byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
 
-export type BadJson = { readonly message: string }
+export type JsonSyntaxError = { readonly message: string }
 
 /** Limit on nesting; valid requests stay far below it. */
 const depthMax = 200
 
 /** Parses the first JSON value of a text. Lone surrogates become U+FFFD. */
-export function readFirstJson(text: string): Result<unknown, BadJson> {
+export function readFirstJson(text: string): Result<unknown, JsonSyntaxError> {
   const json = parseFirstGoJson(byteStringOf(text), depthMax)
   return json.ok ? ok(plainValue(json.value)) : err({ message: textOf(json.error) })
 }
@@ -24,7 +24,7 @@ export function unmarshalError(value: unknown, target: string): string {
 }
 
 /** Looks up a field as Go does: case-insensitive, the last match wins, and `null` counts as absent. */
-export function fieldOf(object: object, name: string): unknown {
+export function caseInsensitiveField(object: object, name: string): unknown {
   const wanted = foldGoName(name)
   const found = Object.entries(object).findLast(([key]) => foldGoName(key) === wanted)?.[1]
   return found === null ? undefined : found
@@ -36,7 +36,7 @@ export function fieldOf(object: object, name: string): unknown {
  * @param struct the name of the struct in Go's error message
  */
 export function readStringFields<Name extends string>(object: object, struct: string, names: readonly Name[]) {
-  const fields = names.map((name) => [name, fieldOf(object, name) ?? ''] as const)
+  const fields = names.map((name) => [name, caseInsensitiveField(object, name) ?? ''] as const)
   const [name, value] = fields.find(([, each]) => typeof each !== 'string') ?? []
   if (name !== undefined) return err(unmarshalError(value, `struct field ${struct}.${name} of type string`))
   return ok(Object.fromEntries(fields) as Record<Name, string>)

@@ -24,8 +24,8 @@ import {
   isAccessDenied,
   principalName,
 } from './access.ts'
-import type { ApiContext, Guard, RouteCall } from './context.ts'
-import { foldFields } from './fold-fields.ts'
+import type { AccessCheck, ApiContext, RouteCall } from './context.ts'
+import { normalizeFieldCase } from './fold-fields.ts'
 import { handlers } from './handlers.ts'
 import { readFirstJson } from './read-json.ts'
 import { errorReply, errorResponse, responseOf } from './reply.ts'
@@ -36,7 +36,7 @@ export type ApiOptions = ApiContext & {
 }
 
 /** These routes diagnose a store that is down, so they must not wait for it. */
-export const alwaysAnswered: readonly string[] = [routes.health.path, routes.store.path]
+export const pathsServedWithoutStore: readonly string[] = [routes.health.path, routes.store.path]
 
 /** The access that a right stands for, given `{name}` of the path. */
 const accessOf: Readonly<Record<Right, (name: string) => FleetAccess | undefined>> = {
@@ -67,7 +67,7 @@ export function createApi(options: ApiOptions): Handler {
   const { version, isServing, trouble, events } = options
   const server = ['Server', `fleetd/${version}`] as const
   return async (request) => {
-    if (!isServing() && !alwaysAnswered.includes(request.path)) {
+    if (!isServing() && !pathsServedWithoutStore.includes(request.path)) {
       return errorResponse(errorReply(503, 'fleet server unable to communicate with etcd', reasonHeader(trouble())))
     }
     const response = await dispatch(options, request).catch((error: unknown) => failed(error, request, events))
@@ -103,7 +103,7 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
   if (needed === undefined) return handle(options, entry, { ...call, guard: () => undefined })
   const caller = await authenticate(options, request)
   let rule = ''
-  const guard: Guard = (access) => {
+  const guard: AccessCheck = (access) => {
     const decision = decide(caller, access, fleetRules)
     rule = decision.rule
     if (decision.kind === 'deny') return denialReply(caller, access, rule)
@@ -150,7 +150,7 @@ async function decodeInput(
   if (body === undefined || isOriginal === true) return ok(undefined)
   const text = await readText(request.body, { sizeBytesMax: bodyBytesMax })
   const json = readFirstJson(text.trim() === '' ? '{}' : text)
-  return json.ok ? decodeWire(body, foldFields(body, json.value)) : err(json.error.message)
+  return json.ok ? decodeWire(body, normalizeFieldCase(body, json.value)) : err(json.error.message)
 }
 
 function failed(error: unknown, { method, path }: HttpRequest, events: ApiContext['events']): HttpResponse {

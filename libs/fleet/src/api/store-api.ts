@@ -4,7 +4,7 @@ import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import { type Clock, silentLogger, silentMeter } from '@cluster/prelude'
 import { defaultPolicy } from '@cluster/scheduler'
-import { createEvents } from '../events.ts'
+import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
 import { createRegistryLogins } from './access.ts'
@@ -30,7 +30,7 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     tokenLimit: 65_535,
     policy: defaultPolicy,
     nowMs: clock.nowMs,
-    events: { ...createEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
+    events: { ...createFleetEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
     logins: createRegistryLogins(registry, clock),
     version,
     isServing: () => true,

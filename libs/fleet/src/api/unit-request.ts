@@ -21,7 +21,7 @@ import {
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
-import { fieldOf, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
+import { caseInsensitiveField, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 /** The content and target state that a client asks for. */
@@ -56,7 +56,7 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
   const fields = readStringFields(value, 'Unit', ['name', 'desiredState'])
   if (!fields.ok) return undecodable(fields.error)
   const texts = fields.value
-  const list = fieldOf(value, 'options') ?? []
+  const list = caseInsensitiveField(value, 'options') ?? []
   if (!Array.isArray(list)) {
     return undecodable(unmarshalError(list, 'struct field Unit.options of type []*schema.UnitOption'))
   }
@@ -86,7 +86,7 @@ function readOption(item: unknown, index: number): Result<UnitOption, string> {
  * Renders the options as the unit text to store, and refuses options that would not parse back unchanged. Surrounding
  * whitespace is trimmed before hashing, because every parser trims it.
  */
-export function checkContent(
+export function validateUnitContent(
   name: string,
   options: readonly UnitOption[],
 ): Result<UnitContent & { readonly warnings: readonly UnitProblem[] }, ErrorReply> {

@@ -5,14 +5,14 @@ import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
 import { type ClusterView, currentStateOf, type RegistryUnit, statesOf } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Guard, RouteHandler } from './context.ts'
+import type { AccessCheck, RouteHandler } from './context.ts'
 import { pagedReply, sortedValues } from './pages.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist')
 
 /**
- * The agent reports a stopped unit as launched for one more second (`stopDelayMs`), which the original fleetctl needs.
+ * The agent reports a stopped unit as launched for one more second (`stopReportDelayMs`), which the original fleetctl needs.
  * That client is recognised by `alt=json` in its query; other clients see the stop at once.
  */
 function stateFor(query: URLSearchParams | undefined, view: ClusterView, unit: RegistryUnit) {
@@ -51,7 +51,7 @@ export const lookUpUnit = async (registry: Registry, name: string, signal: Abort
 export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, request, signal }) => {
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return noSuchUnit()
-  return toFleetUnit(stored, readableUnit(stored, name), 'single', request.query)
+  return toFleetUnit(stored, requireReadableUnit(stored, name), 'single', request.query)
 }
 
 /** Also destroys an unreadable unit, since there may be no other way to remove it. */
@@ -69,7 +69,7 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
  * their template in the cluster.
  */
 export async function authorizeContent(
-  guard: Guard,
+  guard: AccessCheck,
   registry: Registry,
   name: string,
   hash: string | undefined,
@@ -86,7 +86,7 @@ export async function authorizeContent(
  *
  * @throws FleetError `fleet/unreadable-unit`
  */
-export function readableUnit({ units, unreadableUnits }: ClusterView, name: string): RegistryUnit {
+export function requireReadableUnit({ units, unreadableUnits }: ClusterView, name: string): RegistryUnit {
   const unit = units.get(name)
   if (unit !== undefined) return unit
   const problem = unreadableUnits.get(name)?.problem ?? 'it is damaged'

@@ -9,7 +9,7 @@ import type { RouteHandler } from './context.ts'
 import { noSuchUnit } from './units.ts'
 
 /** Explains a unit's placement, with a verdict for every machine, computed from the current view. */
-export const why: RouteHandler<'why'> = async (context, { name, signal }) => {
+export const explainPlacement: RouteHandler<'why'> = async (context, { name, signal }) => {
   const view = await context.readView(1, signal)
   const bad = view.unreadableUnits.get(name)
   if (bad !== undefined) {

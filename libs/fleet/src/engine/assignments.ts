@@ -14,7 +14,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
-import { wakes } from '../registry/keys.ts'
+import { keyWakesWatcher } from '../registry/keys.ts'
 
 /** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
 type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
@@ -95,7 +95,7 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
   for (const key of keys) {
-    if (!wakes(key, 'assignments')) continue
+    if (!keyWakesWatcher(key, 'assignments')) continue
     if (key.kind === 'unit-state') {
       // A machine knows the states that it has published, and no start waits for a global unit.
       const unit = view.units.get(key.unit)

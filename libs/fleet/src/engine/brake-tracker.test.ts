@@ -62,8 +62,8 @@ function scenario(policy: Parameters<typeof createBrakeTracker>[0] = defaultBrak
   }
 }
 
-describe('the brake between looks', () => {
-  it('lets two of six go, and holds three at once', () => {
+describe('the brake across rounds', () => {
+  it('allows the loss of two of six machines, and holds the loss of three', () => {
     expect(scenario().at(1000, ['m1', 'm2'])).toMatchObject({ letGo: ['m1', 'm2'], state: { kind: 'idle' } })
     expect(scenario().at(1000, ['m1', 'm2', 'm3'])).toMatchObject({
       withheld: new Set(['m1', 'm2', 'm3']),
@@ -72,7 +72,7 @@ describe('the brake between looks', () => {
     })
   })
 
-  it('holds what comes after what moved within the minute, and still long afterwards', () => {
+  it('counts the moves of the last minute, and keeps holding after it', () => {
     const { at } = scenario()
     expect(at(1000, ['m1']).letGo).toEqual(['m1'])
     expect(at(2000, ['m1', 'm2']).letGo).toEqual(['m2'])
@@ -80,7 +80,7 @@ describe('the brake between looks', () => {
     expect(at(3_600_000, ['m1', 'm2', 'm3'])).toMatchObject({ withheld: new Set(['m3']), state: { kind: 'held' } })
   })
 
-  it('gives those that do not return with the others a minute, and then lets go what may go', () => {
+  it('evaluates the remaining machines a minute after some have returned', () => {
     const { at } = scenario()
     at(1000, ['m1', 'm2', 'm3'])
     expect(at(200_000, ['m3']).withheld).toEqual(new Set(['m3']))
@@ -94,7 +94,7 @@ describe('the brake between looks', () => {
     expect(at(2000, [])).toMatchObject({ withheld: new Set(), letGo: [], state: { kind: 'idle' } })
   })
 
-  it('lets go what is released, and counts it for nothing afterwards', () => {
+  it('lets the units of released machines move, and does not count them afterwards', () => {
     const { at } = scenario()
     at(1000, ['m1', 'm2', 'm3'])
     const released = ['m1', 'm2', 'm3']

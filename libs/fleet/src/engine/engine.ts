@@ -12,7 +12,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
-import { wakes } from '../registry/keys.ts'
+import { keyWakesWatcher } from '../registry/keys.ts'
 import { runYielding } from '../yielding.ts'
 import { createBrakeReporter } from './brake-reporter.ts'
 import { createBrakeTracker } from './brake-tracker.ts'
@@ -32,7 +32,7 @@ export function createEngine(context: ControllerContext): Controller {
   const [{ machine }, registry, intervalMs] = [context.here, context.registry.engine, config.engineIntervalMs]
   const trigger = createTrigger(clock)
   observed.onChange(({ keys, resync }) => {
-    if (resync || keys.some((key) => wakes(key, 'engine'))) trigger.notify()
+    if (resync || keys.some((key) => keyWakesWatcher(key, 'engine'))) trigger.notify()
   })
   const changeBuffer = createChangeBuffer(observed)
   const election = createLeaderElection(context)

@@ -11,7 +11,7 @@ const viewOf = (entries: Readonly<Record<string, string>>, revision = 1) =>
     toRevision(revision),
   )
 
-it('a text that nothing refers to is waste after its grace, and one that is written again starts anew', () => {
+it('an unreferenced text is garbage after its grace period, which a new write restarts', () => {
   const garbageCollector = createGarbageCollector({ textGraceMs: 100, leftoverGraceMs: 10 })
   const entries = { 'unit/aa': '{"Raw":"[A]\\n"}' }
   expect(garbageCollector.due(viewOf(entries), 0)).toEqual([])

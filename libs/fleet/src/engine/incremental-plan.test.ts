@@ -64,7 +64,7 @@ const look = fc.record({
 describe.each([
   ['ours', defaultPolicy],
   ["fleet's", fleetPolicy],
-])('a held plan under %s rules', (_, policy) => {
+])('an incremental plan under %s rules', (_, policy) => {
   it('is always that of planning from scratch, whatever writes failed, were missed or made by others', () => {
     fc.assert(
       fc.property(fc.array(look, { maxLength: 14 }), (history) => {

@@ -18,7 +18,7 @@ import {
   type Unit,
   withoutDrained,
 } from '@cluster/scheduler'
-import { type ClusterView, clusterStateOf, orphanTargetsOf, plannedMachine } from '../registry/cluster-view.ts'
+import { type ClusterView, clusterStateOf, orphanTargetsOf, toSchedulerMachine } from '../registry/cluster-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
 import type { ChangedNames } from '../registry/view-reader.ts'
 import type { Yielding } from '../yielding.ts'
@@ -60,7 +60,7 @@ export function createIncrementalPlan(policy: Policy) {
 
   const machineChange = (now: ClusterView, id: string, mayBeAlive: ReadonlySet<string>): ClusterChange | undefined => {
     const listed = now.machines.get(id)
-    const machine = listed && plannedMachine(listed)
+    const machine = listed && toSchedulerMachine(listed)
     const before = told.get(id)
     if (machine !== undefined && isNotDrained(machine)) {
       return isSameMachine(before, machine) ? undefined : { kind: 'put-machine', machine }

@@ -4,7 +4,7 @@ import { createMachineLosses } from './machine-losses.ts'
 const losses = () => createMachineLosses({ ttlMs: 6000, deletedGraceMs: 2000 })
 
 describe('the loss of a machine', () => {
-  it('is certain at once when its key expired in a store that was well for a whole TTL', () => {
+  it('is confirmed at once if its key expired while the store was healthy for a whole TTL', () => {
     const machines = losses()
     machines.vanished('m', { how: 'expired', atMs: 10_000, healthySinceMs: 4000 })
     expect(machines.confirmedAtMs('m', 4000)).toBe(10_000)
@@ -33,7 +33,7 @@ describe('the loss of a machine', () => {
     expect(machines.wasWatched('m', 20_000)).toBe(false)
   })
 
-  it('of which nothing was seen waits a TTL in a healthy store', () => {
+  it('that was not observed is confirmed after one TTL with a healthy store', () => {
     const machines = losses()
     expect(machines.confirmedAtMs('m', 1000)).toBe(7000)
     machines.vanished('m', { how: 'expired', atMs: 10_000, healthySinceMs: 0 })

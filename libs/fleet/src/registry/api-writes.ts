@@ -14,7 +14,7 @@ import type { Keyspace } from './keyspace.ts'
 export type UnitContent = JobObject & { readonly text: string }
 
 /** TTL of a brake release. The engine deletes it earlier, when no released machine has units left. */
-export const releaseTtlSeconds = 600
+export const brakeReleaseTtlSeconds = 600
 
 /** Orders expire, so that a machine that returns after a long outage does not carry out stale ones. */
 const orderTtlSeconds = 30
@@ -79,7 +79,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       keys.cordon(machine).set(cordon, { signal }),
     /** Lets units leave these lost machines for ten minutes at most. */
     releaseBrake: (machines: readonly string[], signal?: AbortSignal) =>
-      keys.brakeRelease().put({ machines }, { ttlSeconds: releaseTtlSeconds, signal }),
+      keys.brakeRelease().put({ machines }, { ttlSeconds: brakeReleaseTtlSeconds, signal }),
     /**
      * Updates the access rules with a compare-and-set loop, and deletes the password hashes that are no longer used.
      * @param change is called again with the new rules after a conflict

@@ -45,7 +45,7 @@ describe('a view', () => {
     expect(found && currentStateOf(view, found)).toBe(expected)
   })
 
-  it('does not count what a lost machine said last, nor a unit that could not be loaded', () => {
+  it('ignores the states of a lost machine, and of a unit that could not be loaded', () => {
     const said = { 'job/a.service/target': 'm1', 'states/a.service/m1': state, 'job/a.service/job-state': 'm1' }
     const lost = viewOf({ ...unit, ...said })
     expect(statesOf(lost, 'a.service')).toEqual([])
@@ -80,13 +80,13 @@ describe('a view', () => {
     expect(clusterStateOf(view).orphanTargets).toBeUndefined()
   })
 
-  it('keeps a unit whose object names another apart', () => {
+  it('lists a unit as unreadable if its object names another unit', () => {
     const view = viewOf({ ...unit, 'job/b.service/object': encodeJobObject({ name: 'a.service', hash }) })
     expect([...view.units.keys()]).toEqual(['a.service'])
     expect([...view.unreadableUnits.keys()]).toEqual(['b.service'])
   })
 
-  it('shows a target state nobody knows, and counts it for none', () => {
+  it('keeps an unknown target state as text, and treats it as none', () => {
     const view = viewOf({ ...unit, 'job/a.service/target-state': 'bogus' })
     expect(view.units.get('a.service')).toMatchObject({ unknownTargetState: 'bogus' })
     expect(view.units.get('a.service')?.targetState).toBeUndefined()
@@ -103,7 +103,7 @@ describe('a view', () => {
     expect(viewOf({ 'machines/m1/metadata/az': 'b' }).machines.size).toBe(0)
   })
 
-  it('tells keys of a unit that does not exist, with its target', () => {
+  it('lists the leftover keys of a unit that does not exist, with its target', () => {
     const view = viewOf({ 'job/ghost.service/target': 'm1', 'job/ghost.service/job-state': 'm1' })
     expect(view.leftovers.get('ghost.service')).toMatchObject({ machine: 'm1' })
     expect(clusterStateOf(view).orphanTargets).toEqual([{ unit: 'ghost.service', machine: 'm1' }])

@@ -18,7 +18,7 @@ import {
   type StoredOrder,
   type UnitState,
 } from './codec.ts'
-import type { Records } from './keys.ts'
+import type { DecodedRecords } from './keys.ts'
 
 /** The scheduler's `Unit`, with its text and its other keys from the registry. */
 export type RegistryUnit = Unit & {
@@ -79,7 +79,7 @@ export type ClusterView = {
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
   /** The decoded values of the keys that are declared with `isRecord`. */
-  readonly records: Records
+  readonly records: DecodedRecords
   readonly problems: readonly RegistryProblem[]
 }
 
@@ -101,7 +101,7 @@ export function overlayMetadata(
 export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly string[] = []): ClusterState {
   const orphanTargets = orphanTargetsOf(view)
   return {
-    machines: [...view.machines.values()].map(plannedMachine),
+    machines: [...view.machines.values()].map(toSchedulerMachine),
     units: [...view.units.values()],
     ...(orphanTargets.length === 0 ? {} : { orphanTargets }),
     ...(unconfirmedMachines.length === 0 ? {} : { unconfirmedMachines }),
@@ -109,7 +109,7 @@ export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly 
 }
 
 /** Converts a machine into the scheduler's form. A drained machine is also cordoned. */
-export const plannedMachine = ({ id, effectiveMetadata, cordon }: RegistryMachine): Machine => ({
+export const toSchedulerMachine = ({ id, effectiveMetadata, cordon }: RegistryMachine): Machine => ({
   id,
   metadata: effectiveMetadata,
   isCordoned: cordon !== undefined,

@@ -77,7 +77,7 @@ describe('values are read with tolerance', () => {
     expect(decodeLease('{"MachineID":"x","Version":7,"X":1}')).toEqual({ machine: 'x', version: 7 })
   })
 
-  it('a report that is none is passed over, the state counts', () => {
+  it('an invalid report is dropped, and the state is kept', () => {
     for (const report of [7, null, 'x', { job: 'x' }, { reason: [] }]) {
       const read = decodeUnitState(JSON.stringify({ loadState: 'loaded', report }))
       expect(read.ok && read.value).toMatchObject({ loadState: 'loaded' })

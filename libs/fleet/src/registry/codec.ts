@@ -12,12 +12,12 @@ import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file'
 import * as v from 'valibot'
 import {
+  absentIfInvalid,
+  anyCaseObject,
   booleanField,
   countField,
   type DecodeError,
-  goStruct,
   isOrderId,
-  lenient,
   lineField,
   linesField,
   metadataField,
@@ -70,7 +70,7 @@ export type UnitState = {
   readonly report?: UnitReport | undefined
 }
 
-const leaseSchema = goStruct({ machineId: lineField, version: countField })
+const leaseSchema = anyCaseObject({ machineId: lineField, version: countField })
 
 /** The holder of the engine lease. Version 0 is from before versions existed, and a newer engine may take it over. */
 export type EngineLease = { readonly machine: string; readonly version: number }
@@ -86,11 +86,11 @@ const userSchema = v.object({
   /** Role names, as `fleetRules` of `@cluster/auth` defines them. */
   roles: v.fallback(linesField(), []),
   /** SHA-256 of the user's token, in hex digits. */
-  tokenHash: lenient(v.string()),
+  tokenHash: absentIfInvalid(v.string()),
   /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
-  passwordId: lenient(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
+  passwordId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
 })
-const accessSchema = goStruct({
+const accessSchema = anyCaseObject({
   on: v.fallback(v.boolean(), true),
   users: objectAsMap(v.fallback(userSchema, { roles: [] })),
 })
@@ -118,7 +118,7 @@ export function decodeAccess(value: string | undefined): AccessRules {
 /** Encodes the value of `unit/HASH`. */
 export const encodeUnitText = (text: string): string => renderGoJson({ Raw: text })
 
-const unitTextSchema = goStruct({ raw: v.string('"Raw" is missing or no text') })
+const unitTextSchema = anyCaseObject({ raw: v.string('"Raw" is missing or no text') })
 
 export const decodeUnitText = (value: string): Decoded<string> =>
   map(parseStored(unitTextSchema, value, registryLimits.unitLengthMax), ({ raw }) => raw)
@@ -127,7 +127,7 @@ export const decodeUnitText = (value: string): Decoded<string> =>
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
-const jobObjectSchema = goStruct({
+const jobObjectSchema = anyCaseObject({
   name: requiredText('"Name" is missing or no text'),
   unitHash: v.custom<number[]>((bytes) => Array.isArray(bytes) && bytes.length === 20 && bytes.every(isByte), notAHash),
 })
@@ -154,15 +154,15 @@ export const encodeMachine = (machine: MachineObject): string =>
     SeesSlice: machine.seesSlice,
   })
 
-const machineSchema = goStruct({
+const machineSchema = anyCaseObject({
   id: requiredText('"ID" is missing or no text'),
   publicIp: lineField,
   metadata: metadataField,
-  capabilities: lenient(v.object({ DISABLE_ENGINE: booleanField })),
+  capabilities: absentIfInvalid(v.object({ DISABLE_ENGINE: booleanField })),
   version: lineField,
   hostName: lineField,
-  agent: lenient(v.literal(true)),
-  seesSlice: lenient(v.literal(true)),
+  agent: absentIfInvalid(v.literal(true)),
+  seesSlice: absentIfInvalid(v.literal(true)),
 })
 
 export const decodeMachine = (value: string): Decoded<MachineObject> =>
@@ -184,11 +184,11 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     report: report === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
-const unitStateSchema = goStruct({
+const unitStateSchema = anyCaseObject({
   loadState: lineField,
   activeState: lineField,
   subState: lineField,
-  machineState: goStruct({ id: lineField }),
+  machineState: anyCaseObject({ id: lineField }),
   unitHash: lineField,
   report: reportField,
 })
@@ -207,7 +207,7 @@ export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
 /** Encodes the value of `job/N/order` and `job/N/order-ID`. */
 export const encodeOrder = ({ id, kind }: StoredOrder): string => renderGoJson({ id, kind })
 
-const orderSchema = goStruct({
+const orderSchema = anyCaseObject({
   id: v.custom<string>((id) => typeof id === 'string' && isOrderId(id), '"id" is missing or no time'),
   kind: v.picklist(['start', 'stop', 'restart'], '"kind" is none of start, stop, restart'),
 })
@@ -239,7 +239,7 @@ export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): 
       report.reason === undefined && report.order === undefined ? undefined : encodeReport(sanitizeReport(report)),
   })
 
-const endedRunSchema = goStruct({
+const endedRunSchema = anyCaseObject({
   machine: lineField,
   bootId: lineField,
   hash: v.pipe(lineField, v.nonEmpty('"hash" is missing or no text')),
@@ -276,7 +276,7 @@ export type Cordon = { readonly drain: boolean }
 /** Encodes the value of `cordon/ID`. */
 export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
 
-const cordonSchema = goStruct({ drain: booleanField })
+const cordonSchema = anyCaseObject({ drain: booleanField })
 
 export const decodeCordon = (value: string): Decoded<Cordon> => parseStored(cordonSchema, value)
 
@@ -289,7 +289,7 @@ export function encodeBrakeRecord(record: BrakeRecord): string {
   return renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
 }
 
-const brakeRecordSchema = goStruct({
+const brakeRecordSchema = anyCaseObject({
   lostMachines: linesField('"lostMachines" is not a list of texts'),
   wouldMove: countField,
   moved: countField,
@@ -306,7 +306,7 @@ export type BrakeRelease = { readonly machines: readonly string[] }
 /** Encodes the value of `brake/release`. */
 export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
 
-const brakeReleaseSchema = goStruct({ machines: linesField('"machines" is not a list of texts') })
+const brakeReleaseSchema = anyCaseObject({ machines: linesField('"machines" is not a list of texts') })
 
 export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => parseStored(brakeReleaseSchema, value)
 
@@ -328,4 +328,4 @@ export function decodeAssignment(value: string): Assignment | undefined {
   return { machine, units: new Map([...units].filter(([name]) => checkUnitName(name).ok)) }
 }
 
-const assignmentSchema = goStruct({ machine: countField, units: objectAsMap(countField) })
+const assignmentSchema = anyCaseObject({ machine: countField, units: objectAsMap(countField) })

@@ -3,7 +3,7 @@
  * lease are conditional writes, so two engines that both act do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
 import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
-import { releaseTtlSeconds } from './api-writes.ts'
+import { brakeReleaseTtlSeconds } from './api-writes.ts'
 import { type KeyRevision, leaseOf } from './cluster-view.ts'
 import { type BrakeRelease, engineVersion } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
@@ -50,7 +50,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       const key = keys.brakeRelease()
       const onlyIf = key.holds(before)
       if (machines.length === 0) return key.delete({ onlyIf, signal })
-      return key.put({ machines }, { onlyIf, ttlSeconds: releaseTtlSeconds, signal })
+      return key.put({ machines }, { onlyIf, ttlSeconds: brakeReleaseTtlSeconds, signal })
     },
 
     /** Reads the stored assignment of each machine. */

@@ -2,7 +2,7 @@
 
 import type { Kv, Precondition } from '@cluster/kv'
 import { compileKey, type PathArgs } from './key-path.ts'
-import { type Codec, type KeyWriter, keyDeclarations, type RegistryKeys, type ValueOf } from './keys.ts'
+import { type Codec, type KeyValueOf, type KeyWriter, keyDeclarations, type RegistryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 
 type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
@@ -11,7 +11,7 @@ type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 export type KeyClient<Writer extends KeyWriter> = {
   readonly [Name in keyof RegistryKeys as Writer extends RegistryKeys[Name]['writers'][number] ? Name : never]: (
     ...args: PathArgs<RegistryKeys[Name]['path']>
-  ) => KeyHandle<ValueOf<Name>>
+  ) => KeyHandle<KeyValueOf<Name>>
 }
 
 /** A client for the keys of one writer. */

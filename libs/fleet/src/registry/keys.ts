@@ -254,16 +254,16 @@ export const registryDirectories = {
 export type RegistryKeys = typeof registryKeys
 
 /** The decoded value of a kind of key. */
-export type ValueOf<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
+export type KeyValueOf<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
 
 /**
  * For each `isRecord` kind, its values by the names in their path, joined with `/`. A path without placeholders has its value
  * under `''`. A value that cannot be decoded is left out, and listed in `ClusterView.problems`.
  */
-export type Records = {
+export type DecodedRecords = {
   readonly [Name in keyof RegistryKeys as RegistryKeys[Name] extends { readonly isRecord: true }
     ? Name
-    : never]: ReadonlyMap<string, ValueOf<Name>>
+    : never]: ReadonlyMap<string, KeyValueOf<Name>>
 }
 
 /** The entries of the table, without their literal types. */
@@ -272,7 +272,7 @@ export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])
 const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
 
 /** Whether a change of this kind of key wakes the watcher. */
-export const wakes = ({ kind }: { readonly kind: string }, watcher: KeyWatcher): boolean =>
+export const keyWakesWatcher = ({ kind }: { readonly kind: string }, watcher: KeyWatcher): boolean =>
   watchersByKind.get(kind)?.includes(watcher) === true
 
 /** A version of more than three digits is refused: it would lock every engine out for good. */

@@ -4,7 +4,7 @@ import type { Key } from '@cluster/kv'
 import { defaultPrefix } from './default-prefix.ts'
 import { compileKey, compileMatcher, type PathArgs, type PathParams } from './key-path.ts'
 import { keyDeclarations, type RegistryKeys, registryDirectories, registryKeys } from './keys.ts'
-import { isPlainName } from './stored-value.ts'
+import { isValidKeySegment } from './stored-value.ts'
 
 type Parsed<Declaration> = Declaration extends { readonly kind: infer Kind; readonly path: `/${infer Path}` }
   ? { readonly kind: Kind } & PathParams<Path>
@@ -59,7 +59,7 @@ function parseKey(segments: readonly string[]): ParsedKey {
   for (const { kind, match } of matchers.get(segments[0] ?? '') ?? []) {
     const params = match(segments)
     // `ParsedKey` is computed from the same kinds and paths as the matchers.
-    if (params !== undefined) return segments.every(isPlainName) ? ({ kind, ...params } as ParsedKey) : unknown
+    if (params !== undefined) return segments.every(isValidKeySegment) ? ({ kind, ...params } as ParsedKey) : unknown
   }
   return unknown
 }

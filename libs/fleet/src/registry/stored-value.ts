@@ -51,7 +51,7 @@ const entriesOf = (json: unknown): [string, unknown][] => (isJsonObject(json) ? 
  * The schema of an object whose field names match in any case, as in fleet; of two such names the later one wins. Any
  * other value counts as an empty object.
  */
-export function goStruct<Entries extends v.ObjectEntries>(entries: Entries) {
+export function anyCaseObject<Entries extends v.ObjectEntries>(entries: Entries) {
   const spellings = new Map(Object.keys(entries).map((name) => [name.toLowerCase(), name]))
   const absent = Object.fromEntries(Object.keys(entries).map((name) => [name, undefined]))
   const respell = (json: unknown) => {
@@ -74,7 +74,8 @@ export const objectAsMap = <Value>(value: v.GenericSchema<unknown, Value>) =>
   )
 
 /** The schema of a field that counts as absent if it is invalid. */
-export const lenient = <Schema extends v.GenericSchema>(schema: Schema) => v.fallback(v.optional(schema), undefined)
+export const absentIfInvalid = <Schema extends v.GenericSchema>(schema: Schema) =>
+  v.fallback(v.optional(schema), undefined)
 
 /** A field as one sanitized line; `''` if it is not a string. */
 export const lineField = v.fallback(v.pipe(v.string(), v.transform(sanitizeLine)), '')
@@ -151,8 +152,8 @@ const dayMs = 86_400_000
  * Whether an order's time is plausible, allowing a day of clock skew. An order from the far future would block all
  * later ones.
  */
-export const isTimelyOrder = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
+export const isPlausibleOrderTime = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
 
 /** Whether a key segment is acceptable as a unit name, machine ID or metadata name. */
-export const isPlainName = (name: string): boolean =>
+export const isValidKeySegment = (name: string): boolean =>
   name.length <= registryLimits.nameLengthMax && !name.includes('\t') && visibleControls(name) === name

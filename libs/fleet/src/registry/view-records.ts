@@ -1,7 +1,7 @@
 /** The decoded values of all keys that are declared with `isRecord`. Such a key needs no code of its own in the view. */
 
 import type { KvEntry } from '@cluster/kv'
-import { keyDeclarations, type Records } from './keys.ts'
+import { type DecodedRecords, keyDeclarations } from './keys.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
 import type { ViewProblems } from './view-problems.ts'
@@ -18,6 +18,7 @@ export function createViewRecords({ usable }: ViewProblems) {
       table.values.set(Object.values(params).join('/'), entry && usable(entry, table.codec.decode))
     },
     // Each table holds what the codec of the same declaration has returned.
-    snapshot: (): Records => Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as Records,
+    snapshot: (): DecodedRecords =>
+      Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as DecodedRecords,
   }
 }

@@ -1,7 +1,7 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { readOptions } from '@cluster/unit-file'
 import { expect } from 'vitest'
-import { checkContent, checkTargetState, readUnitRequest } from '../../src/api/unit-request.ts'
+import { checkTargetState, readUnitRequest, validateUnitContent } from '../../src/api/unit-request.ts'
 
 const put = (name: string, desiredState: string, ...options: readonly (readonly [string, string, string])[]): string =>
   `${name}\n${JSON.stringify({
@@ -50,13 +50,13 @@ fuzz(import.meta.url, {
     if (!request.ok) return request.error.message.slice(0, 50)
     const { options, targetState } = request.value
     checkTargetState(name, targetState)
-    const content = checkContent(name, options)
+    const content = validateUnitContent(name, options)
     if (!content.ok) return content.error.message.replace(/".*/s, '')
     // What is stored is read as the same unit, by us and when it is sent again.
     const { text, hash, warnings } = content.value
     const read = readOptions(text)
     expect(read.ok).toBe(true)
-    if (read.ok) expect(checkContent(name, read.value)).toMatchObject({ ok: true, value: { text, hash } })
+    if (read.ok) expect(validateUnitContent(name, read.value)).toMatchObject({ ok: true, value: { text, hash } })
     return `${targetState} ${options.length} ${warnings.length}`
   },
 })

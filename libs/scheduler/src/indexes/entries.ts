@@ -9,7 +9,7 @@ import type { Shape } from './shape.ts'
 export type UnitEntry = {
   readonly unit: Unit
   /**
-   * Sort key in name order. A unit that is added later shares its predecessor's rank; `byName` then compares the names.
+   * Sort key in name order. A unit that is added later shares its predecessor's rank; `compareByName` then compares the names.
    */
   readonly rank: number
   readonly isWanted: boolean
@@ -64,14 +64,14 @@ export type UnitsOnMachine = {
 }
 
 /** Compares units by name. It compares strings only if the ranks are equal. */
-export const byName = (one: UnitEntry, other: UnitEntry): number =>
+export const compareByName = (one: UnitEntry, other: UnitEntry): number =>
   one.rank - other.rank || (one === other ? 0 : compareText(one.unit.name, other.unit.name))
 
 /** The member with the smallest name that passes the test. */
 export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntry) => boolean): UnitEntry | undefined {
   let first: UnitEntry | undefined
   for (const entry of members) {
-    if ((first === undefined || byName(entry, first) < 0) && test(entry)) first = entry
+    if ((first === undefined || compareByName(entry, first) < 0) && test(entry)) first = entry
   }
   return first
 }
@@ -79,7 +79,7 @@ export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntr
 /** The units that name this one in `MachineOf=`, in name order. */
 export function followersOf({ followers }: UnitEntry): readonly UnitEntry[] {
   if (followers === undefined) return noEntries
-  return followers.size === 1 ? [...followers] : [...followers].sort(byName)
+  return followers.size === 1 ? [...followers] : [...followers].sort(compareByName)
 }
 
 const noEntries: readonly UnitEntry[] = []

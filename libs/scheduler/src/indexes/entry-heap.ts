@@ -1,5 +1,5 @@
 /** A binary min-heap of items, ordered by the name of the unit that each item belongs to. */
-import { byName, type UnitEntry } from './entries.ts'
+import { compareByName, type UnitEntry } from './entries.ts'
 
 export type EntryHeap<T> = ReturnType<typeof createEntryHeap<T>>
 
@@ -14,11 +14,11 @@ export function createEntryHeap<T>() {
       let below = 2 * at + 1
       let child = nodes[below]
       const right = nodes[below + 1]
-      if (child !== undefined && right !== undefined && byName(right.entry, child.entry) < 0) {
+      if (child !== undefined && right !== undefined && compareByName(right.entry, child.entry) < 0) {
         child = right
         below++
       }
-      if (child === undefined || byName(node.entry, child.entry) <= 0) break
+      if (child === undefined || compareByName(node.entry, child.entry) <= 0) break
       nodes[at] = child
       at = below
     }
@@ -31,7 +31,7 @@ export function createEntryHeap<T>() {
       while (at > 0) {
         const above = (at - 1) >>> 1
         const parent = nodes[above]
-        if (parent === undefined || byName(parent.entry, entry) <= 0) break
+        if (parent === undefined || compareByName(parent.entry, entry) <= 0) break
         nodes[at] = parent
         at = above
       }
@@ -47,7 +47,7 @@ export function createEntryHeap<T>() {
     pushAndPop(entry: UnitEntry, item: T): Node {
       const top = nodes[0]
       const node = { entry, item }
-      if (top === undefined || byName(entry, top.entry) <= 0) return node
+      if (top === undefined || compareByName(entry, top.entry) <= 0) return node
       sink(node)
       return top
     },

@@ -1,7 +1,7 @@
 /** Tracks which global units run on each machine: those whose metadata matches and that conflict with no unit there. */
 
 import type { DirtyUnitsWriter } from './dirty-units.ts'
-import { byName, type MachineEntry, type UnitEntry } from './entries.ts'
+import { compareByName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
 /** @param entries all units in name order; only the global ones are used */
@@ -44,7 +44,7 @@ export function createGlobalUnits(entries: readonly UnitEntry[], machines: Machi
       shape.matchedBy.some((glob) => conflicts.has(glob)) || shape.conflicts.some((glob) => matches.has(glob)),
     add(entry: UnitEntry): void {
       globals.push(entry)
-      globals.sort(byName)
+      globals.sort(compareByName)
       refill()
     },
     remove(entry: UnitEntry): void {

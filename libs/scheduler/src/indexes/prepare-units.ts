@@ -44,7 +44,7 @@ export function* prepareUnitsYielding(
   const prepareSome = (some: readonly Unit[]): void => {
     for (const unit of some) {
       const shape = shapes.acquire(unit, globs.idOf, globs.matching(unit.name))
-      entries.push(createEntry(unit, entries.length, shape, policy))
+      entries.push(createUnitEntry(unit, entries.length, shape, policy))
     }
   }
   for (let from = 0; from < sorted.length; from += unitsPerBatch) {
@@ -63,7 +63,7 @@ function globsOf(units: readonly Unit[]): GlobIndex {
   return globs
 }
 
-export function createEntry(unit: Unit, rank: number, shape: Shape, policy: Policy): UnitEntry {
+export function createUnitEntry(unit: Unit, rank: number, shape: Shape, policy: Policy): UnitEntry {
   const { machine, requirements } = unit
   const isGlobal = requirements.global
   const wanted = isWanted(unit, policy)

@@ -1,7 +1,7 @@
 /** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
 
 import { compareText, partitionPoint } from '../order.ts'
-import { byName, type UnitEntry } from './entries.ts'
+import { compareByName, type UnitEntry } from './entries.ts'
 
 export type SortedEntries = ReturnType<typeof createSortedEntries>
 
@@ -24,12 +24,12 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []) {
       const end = chunks.at(-1)
       const latest = end?.at(-1)
       // Fast path: units are usually added in name order.
-      if (end !== undefined && latest !== undefined && byName(latest, entry) < 0) {
+      if (end !== undefined && latest !== undefined && compareByName(latest, entry) < 0) {
         if (end.length < chunkMax) end.push(entry)
         else chunks.push([entry])
         return
       }
-      const isAhead = (other: UnitEntry): boolean => byName(other, entry) <= 0
+      const isAhead = (other: UnitEntry): boolean => compareByName(other, entry) <= 0
       const at = chunkOf(isAhead)
       const chunk = chunks[at]
       if (chunk === undefined) {
@@ -48,10 +48,10 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []) {
         if (front.length === 0) chunks.shift()
         return
       }
-      const at = chunkOf((other) => byName(other, entry) <= 0)
+      const at = chunkOf((other) => compareByName(other, entry) <= 0)
       const chunk = chunks[at]
       if (chunk === undefined) return
-      const index = partitionPoint(chunk, (other) => byName(other, entry) < 0)
+      const index = partitionPoint(chunk, (other) => compareByName(other, entry) < 0)
       if (chunk[index] !== entry) return
       size--
       if (index === 0) chunk.shift()
@@ -61,8 +61,8 @@ export function createSortedEntries(sorted: readonly UnitEntry[] = []) {
     /** The first member after `entry`, which need not be a member itself. Without `entry`, the first member. */
     after(entry: UnitEntry | undefined): UnitEntry | undefined {
       const first = chunks[0]?.[0]
-      if (entry === undefined || first === undefined || byName(first, entry) > 0) return first
-      const isAhead = (other: UnitEntry): boolean => byName(other, entry) <= 0
+      if (entry === undefined || first === undefined || compareByName(first, entry) > 0) return first
+      const isAhead = (other: UnitEntry): boolean => compareByName(other, entry) <= 0
       const at = chunkOf(isAhead)
       const chunk = chunks[at] ?? []
       return chunk[partitionPoint(chunk, isAhead)] ?? chunks[at + 1]?.[0]

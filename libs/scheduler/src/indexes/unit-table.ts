@@ -4,7 +4,7 @@ import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
-import { createEntry, type PreparedUnits } from './prepare-units.ts'
+import { createUnitEntry, type PreparedUnits } from './prepare-units.ts'
 import type { MetadataRequirement, Shape } from './shape.ts'
 import { createSortedEntries } from './sorted-entries.ts'
 
@@ -75,7 +75,7 @@ export function createUnitTable(
     add(unit: Unit): UnitEntry {
       const { name } = unit
       const shape = shapes.acquire(unit, globs.idOf, globs.matching(name))
-      const entry = createEntry(unit, inOrder.before(name)?.rank ?? -1, shape, policy)
+      const entry = createUnitEntry(unit, inOrder.before(name)?.rank ?? -1, shape, policy)
       entry.followers = followers.get(name)
       byName.set(name, entry)
       inOrder.add(entry)

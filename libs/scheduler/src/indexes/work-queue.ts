@@ -2,7 +2,7 @@
  * A set of units that the planner must check again, visited in name order. The result is the same as a pass over all
  * units, because a visit of any other unit would change nothing.
  */
-import { byName, type UnitEntry } from './entries.ts'
+import { compareByName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 
 export type WorkQueue = ReturnType<typeof createWorkQueue>
@@ -26,15 +26,16 @@ export function createWorkQueue() {
      */
     inOrder(visit: (entry: UnitEntry) => void): void {
       if (members.size === 0) return
-      const sorted = [...members].sort(byName)
+      const sorted = [...members].sort(compareByName)
       /** Created on demand, because most passes add no unit. */
       let additions: EntryHeap<undefined> | undefined
       let index = 0
       let addition: ReturnType<EntryHeap<undefined>['pop']>
-      const isPassed = (entry: UnitEntry, cursor: UnitEntry): boolean => byName(entry, cursor) <= 0
+      const isPassed = (entry: UnitEntry, cursor: UnitEntry): boolean => compareByName(entry, cursor) <= 0
       for (;;) {
         const regular = sorted[index]
-        const isRegular = regular !== undefined && (addition === undefined || byName(regular, addition.entry) <= 0)
+        const isRegular =
+          regular !== undefined && (addition === undefined || compareByName(regular, addition.entry) <= 0)
         const entry = isRegular ? regular : addition?.entry
         if (entry === undefined) return
         if (isRegular) index++

@@ -86,12 +86,12 @@ describe('brake', () => {
     expect(decide(loss(3, 'm1', 'm2'), { lostAtMs }).kind).toBe('allowed')
   })
 
-  it('is released for as long as somebody said', () => {
+  it('is released until the given time', () => {
     expect(decide(loss(3, 'm1', 'm2'), { releasedUntilMs: 100_001 }).kind).toBe('allowed')
     expect(decide(loss(3, 'm1', 'm2'), { releasedUntilMs: 100_000 }).kind).toBe('held')
   })
 
-  it('is a policy like any other', () => {
+  it('follows a custom policy', () => {
     expect(decide(loss(3, 'm1', 'm2'), {}, { ...defaultBrakePolicy, movedShareMax: 1 }).kind).toBe('allowed')
     expect(decide(loss(3, 'm1'), {}, { ...defaultBrakePolicy, freeLosses: 0, movedShareMax: 0.1 }).kind).toBe('held')
     expect(decide(loss(3, 'm1', 'm2'), {}, { ...defaultBrakePolicy, freeLosses: 2 }).kind).toBe('allowed')

@@ -9,7 +9,7 @@ import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { hasMetadata, missingMetadata } from './metadata.ts'
-import { isMachine } from './placement-rules.ts'
+import { matchesMachineId } from './placement-rules.ts'
 import { isWanted } from './target-state.ts'
 
 /** A placement rule that a plan violates for one unit. */
@@ -161,7 +161,7 @@ function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: read
 function checkUnit(unit: Unit, { machine, scheduled, present }: Place, broken: Report): readonly PlanViolation[] {
   const { machineId, metadata } = unit.requirements
   return [
-    ...(machineId === undefined || isMachine(machineId, machine.id)
+    ...(machineId === undefined || matchesMachineId(machineId, machine.id)
       ? []
       : broken('machine-id', `it requires machine ${machineId}`)),
     ...missingMetadata(metadata, machine.metadata).flatMap(({ key, allowed }) =>

@@ -3,21 +3,21 @@
  * (docs/rules/fleet.md trap 40). Planning the result gives no further tasks.
  */
 import { followersOf, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
-import type { Draft, Step } from './draft.ts'
+import type { Draft, PlanStep } from './draft.ts'
 import { selectMachine } from './place.ts'
-import { conflictWith, missingPeer, stayingConflict, unmetRequirement, type Verdict } from './placement-rules.ts'
-import { displaceOnce, isWaiting, unscheduleReason } from './plan-round.ts'
-import { unableReason, waitingReason } from './reason.ts'
+import { conflictWith, evictingConflict, missingPeer, unmetRequirement, type Verdict } from './placement-rules.ts'
+import { displaceReplacedUnits, isPending, unscheduleReason } from './plan-round.ts'
+import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplaced } from './replace.ts'
-import { targetStateWord } from './target-state.ts'
+import { storedTargetState } from './target-state.ts'
 
 /** The tasks of the whole plan: for each unit at most one unschedule and one schedule, and none that cancel out. */
-export function converge(draft: Draft): readonly Step[] {
+export function planUntilConverged(draft: Draft): readonly PlanStep[] {
   const { model } = draft
   evictUnable(draft)
   draft.endFirstPhase()
   if (model.policy.replacement === 'whichever-is-found') {
-    displaceOnce(draft)
+    displaceReplacedUnits(draft)
     evictUnable(draft)
     placeWaiting(draft)
     return netSteps(draft)
@@ -46,14 +46,14 @@ function evictUnable(draft: Draft): void {
   })
   draft.forEachToReview((entry) => {
     const machine = entry.liveMachine
-    const other = machine && stayingConflict(model, entry, machine)
+    const other = machine && evictingConflict(model, entry, machine)
     if (machine === undefined || other === undefined) return
     evict(draft, entry, reasonOf(entry, machine, conflictWith(entry, other)))
   })
 }
 
 const reasonOf = (entry: UnitEntry, { machine }: MachineEntry, verdict: Verdict): string =>
-  unableReason(entry.unit.name, machine.id, verdict)
+  unableToRunReason(entry.unit.name, machine.id, verdict)
 
 function evict(draft: Draft, first: UnitEntry, firstReason: string): void {
   const { model } = draft
@@ -84,22 +84,22 @@ function placeWaiting(draft: Draft): void {
   model.dirty.waiting.inOrder((entry) => {
     const open = [entry]
     for (let next = open.pop(); next !== undefined; next = open.pop()) {
-      if (!isWaiting(next)) continue
+      if (!isPending(next)) continue
       const machine = selectMachine(model, next)
       if (machine === undefined) continue
       // The unit fits there. Any change that affects this queues it for review again.
       model.dirty.review.delete(next)
-      draft.schedule(next, machine, waitingReason(targetStateWord(next.unit)))
+      draft.schedule(next, machine, scheduleReason(storedTargetState(next.unit)))
       if (next.followers !== undefined) open.push(...followersOf(next).toReversed())
     }
   })
 }
 
 /** Reduces the draft's steps to each unit's first unschedule and last schedule. */
-function netSteps({ steps, hasDetours }: Draft): readonly Step[] {
+function netSteps({ steps, hasDetours }: Draft): readonly PlanStep[] {
   if (!hasDetours()) return steps.filter(({ entry }) => entry.storedMachine !== entry.machine)
-  const firstLeave = new Map<UnitEntry, Step>()
-  const lastArrival = new Map<UnitEntry, Step>()
+  const firstLeave = new Map<UnitEntry, PlanStep>()
+  const lastArrival = new Map<UnitEntry, PlanStep>()
   for (const step of steps) {
     if (step.task.kind === 'schedule') lastArrival.set(step.entry, step)
     else if (!firstLeave.has(step.entry)) firstLeave.set(step.entry, step)

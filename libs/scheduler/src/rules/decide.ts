@@ -6,17 +6,17 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
 import { compareText } from '../order.ts'
-import { converge } from './converge.ts'
-import { createDraft, type Step } from './draft.ts'
-import { verdictToStay } from './placement-rules.ts'
+import { planUntilConverged } from './converge.ts'
+import { createDraft, type PlanStep } from './draft.ts'
+import { verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
 import { globalTargetReason, orphanTargetReason } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
-export function decide(model: ClusterModel): readonly ClusterTask[] {
+export function planTasks(model: ClusterModel): readonly ClusterTask[] {
   const { policy } = model
   const draft = createDraft(model)
-  const decided = policy.rounds === 'until-settled' ? converge(draft) : planRound(draft)
+  const decided = policy.rounds === 'until-settled' ? planUntilConverged(draft) : planRound(draft)
   const complete = draft.withLateLeaves(decided)
   const moves = policy.lostPlaces === 'given-up' ? complete : withoutFutileMoves(model, complete)
   const stale = policy.staleTargets === 'cleared' ? clearStaleTargets(model) : []
@@ -47,7 +47,7 @@ const keepsLostMachine = (model: ClusterModel, { machine, storedMachine }: UnitE
 function canStay(model: ClusterModel, entry: UnitEntry): boolean {
   if (unscheduleReason(model, entry) !== undefined) return false
   if (entry.liveMachine === undefined) return true
-  const { kind } = verdictToStay(model, entry, entry.liveMachine)
+  const { kind } = verdictOnCurrentMachine(model, entry, entry.liveMachine)
   return kind === 'fits' || (kind === 'replace' && model.policy.replacement === 'replaced-unit-if-it-fits')
 }
 
@@ -72,8 +72,8 @@ function clearTarget(model: ClusterModel, unit: string, machine: string): void {
  * Drops the steps that would take a unit off a lost machine without scheduling it elsewhere. No other step depends on
  * them, because a unit on a lost machine causes no conflict and satisfies no `MachineOf=`.
  */
-function withoutFutileMoves(model: ClusterModel, steps: readonly Step[]): readonly Step[] {
-  const isMove = ({ entry, task }: Step): boolean =>
+function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): readonly PlanStep[] {
+  const isMove = ({ entry, task }: PlanStep): boolean =>
     task.kind === 'schedule' ||
     entry.machine !== undefined ||
     !entry.isWanted ||

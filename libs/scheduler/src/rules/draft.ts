@@ -1,11 +1,11 @@
 /** A draft is a plan under construction: the cluster model, and the steps that were applied to it so far. */
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import { byName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
+import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { ClusterTask } from '../model.ts'
-import { unableReason } from './reason.ts'
+import { unableToRunReason } from './reason.ts'
 
-export type Step = {
+export type PlanStep = {
   readonly task: ClusterTask
   readonly entry: UnitEntry
   /** For a step of the review phase, the unit whose review caused it. */
@@ -15,7 +15,7 @@ export type Step = {
 export type Draft = ReturnType<typeof createDraft>
 
 export function createDraft(model: ClusterModel) {
-  const steps: Step[] = []
+  const steps: PlanStep[] = []
   const left = new Set<UnitEntry>()
   const lateLeaves: UnitEntry[] = []
   let cause: UnitEntry | undefined
@@ -64,15 +64,15 @@ export function createDraft(model: ClusterModel) {
      * Merges the deferred unschedule tasks into the review phase's steps. A unit that an earlier plan left on a lost
      * machine is pending, and is unscheduled only when it gets a new machine.
      */
-    withLateLeaves: (kept: readonly Step[]): readonly Step[] => {
+    withLateLeaves: (kept: readonly PlanStep[]): readonly PlanStep[] => {
       if (lateLeaves.length === 0) return kept
       const early = kept.filter((step) => step.cause !== undefined)
-      const merged: Step[] = []
+      const merged: PlanStep[] = []
       let index = 0
-      for (const entry of lateLeaves.sort(byName)) {
+      for (const entry of lateLeaves.sort(compareByName)) {
         for (; index < early.length; index++) {
           const step = early[index]
-          if (step?.cause === undefined || byName(step.cause, entry) > 0) break
+          if (step?.cause === undefined || compareByName(step.cause, entry) > 0) break
           merged.push(step)
         }
         merged.push(lateLeave(entry))
@@ -82,9 +82,9 @@ export function createDraft(model: ClusterModel) {
   }
 }
 
-function lateLeave(entry: UnitEntry): Step {
+function lateLeave(entry: UnitEntry): PlanStep {
   const { unit, storedMachine: machine = '' } = entry
-  const reason = unableReason(unit.name, machine, { kind: 'machine-gone' })
+  const reason = unableToRunReason(unit.name, machine, { kind: 'machine-gone' })
   const task: ClusterTask = { kind: 'unschedule', unit: unit.name, machine, reason }
   return { task, entry, cause: entry }
 }

@@ -5,7 +5,7 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import {
-  byName,
+  compareByName,
   conflictBetween,
   firstByName,
   type MachineEntry,
@@ -52,7 +52,7 @@ const cordonFilter: Filter = {
 }
 
 const machineIdFilter: Filter = {
-  passes: (_, { shape }, { machine }) => shape.machineId === undefined || isMachine(shape.machineId, machine.id),
+  passes: (_, { shape }, { machine }) => shape.machineId === undefined || matchesMachineId(shape.machineId, machine.id),
   explain: (_, { shape }) => ({ kind: 'machine-id', required: shape.machineId ?? '' }),
 }
 
@@ -96,7 +96,7 @@ const replacesScore: Score = {
   },
 }
 
-/** The filters that a scheduled unit must keep passing, or it is evicted. For conflicts see `stayingConflict`. */
+/** The filters that a scheduled unit must keep passing, or it is evicted. For conflicts see `evictingConflict`. */
 const requirementFilters: readonly Filter[] = [machineIdFilter, metadataFilter, machineOfFilter]
 const filters: readonly Filter[] = [cordonFilter, ...requirementFilters, conflictsFilter]
 const scores: readonly Score[] = [replacesScore]
@@ -110,7 +110,7 @@ export function penaltyOf(model: ClusterModel, entry: UnitEntry, machine: Machin
 }
 
 /** The verdict on a unit for every machine, in ID order. Empty if the cluster has no such unit. */
-export function verdictsOn(model: ClusterModel, unitName: string): readonly MachineVerdict[] {
+export function verdictsPerMachine(model: ClusterModel, unitName: string): readonly MachineVerdict[] {
   const entry = model.units.byName(unitName)
   if (entry === undefined) return []
   return model.machines.inOrder.map((machine) => ({
@@ -120,10 +120,10 @@ export function verdictsOn(model: ClusterModel, unitName: string): readonly Mach
 }
 
 /** The verdict on a unit for the machine that it is already on. */
-export function verdictToStay(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
+export function verdictOnCurrentMachine(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
   const unmet = unmetRequirement(model, entry, machine)
   if (unmet !== undefined) return unmet
-  const other = stayingConflict(model, entry, machine)
+  const other = evictingConflict(model, entry, machine)
   return other === undefined ? scoreVerdict(model, entry, machine) : conflictWith(entry, other)
 }
 
@@ -157,12 +157,12 @@ export const conflictWith = (entry: UnitEntry, other: UnitEntry): Verdict => ({
  * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` (trap 10) only a scheduled
  * unit with a smaller name does, so that engine and agent agree on which of the two leaves.
  */
-export function stayingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
+export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
   if (policy.conflicts === 'each-its-own') return units.firstConflict(entry)
   if (!units.hasConflict(entry)) return undefined
   return firstByName(
     units.members,
-    (other) => !other.isGlobal && byName(other, entry) < 0 && conflictBetween(entry, other) !== undefined,
+    (other) => !other.isGlobal && compareByName(other, entry) < 0 && conflictBetween(entry, other) !== undefined,
   )
 }
 
@@ -176,4 +176,5 @@ export function missingPeer(model: ClusterModel, entry: UnitEntry, { units }: Ma
 }
 
 /** Whether `MachineID=` names this machine: by its full ID, or by exactly its first 8 characters (trap 32). */
-export const isMachine = (required: string, id: string): boolean => required === id || required === id.slice(0, 8)
+export const matchesMachineId = (required: string, id: string): boolean =>
+  required === id || required === id.slice(0, 8)

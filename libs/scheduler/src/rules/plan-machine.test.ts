@@ -78,7 +78,7 @@ describe('planMachine', () => {
     expect(planMachine({ units: [], isCertain: false }, [has('launched')], defaultPolicy)).toEqual([])
   })
 
-  it('loads a unit without target state, and then is at a loss, as fleet does', () => {
+  it('loads a unit without a target state and does not start it, as fleet does', () => {
     expect(words([target(undefined)], [], fleetPolicy)).toEqual(['load a', 'reload'])
     expect(words([target(undefined)], [has('launched')], fleetPolicy)).toEqual([])
   })

@@ -2,29 +2,29 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import type { Draft, Step } from './draft.ts'
+import type { Draft, PlanStep } from './draft.ts'
 import { selectMachine } from './place.ts'
-import { verdictToStay } from './placement-rules.ts'
-import { inactiveReason, unableReason, waitingReason } from './reason.ts'
+import { verdictOnCurrentMachine } from './placement-rules.ts'
+import { inactiveReason, scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplaced } from './replace.ts'
-import { targetStateWord } from './target-state.ts'
+import { storedTargetState } from './target-state.ts'
 
 /** The tasks of one round. Each decision sees the ones before it, and no unit is visited twice in a phase. */
-export function planRound(draft: Draft): readonly Step[] {
+export function planRound(draft: Draft): readonly PlanStep[] {
   const { model } = draft
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
   draft.endFirstPhase()
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplaced(draft)
   model.dirty.waiting.inOrder((entry) => {
-    if (!isWaiting(entry)) return
+    if (!isPending(entry)) return
     const machine = selectMachine(model, entry)
-    if (machine !== undefined) draft.schedule(entry, machine, waitingReason(targetStateWord(entry.unit)))
+    if (machine !== undefined) draft.schedule(entry, machine, scheduleReason(storedTargetState(entry.unit)))
   })
   return draft.steps
 }
 
 /** Whether the unit should be scheduled and has no machine. */
-export const isWaiting = ({ role, machine }: UnitEntry): boolean => role === 'scheduled' && machine === undefined
+export const isPending = ({ role, machine }: UnitEntry): boolean => role === 'scheduled' && machine === undefined
 
 /**
  * Why a unit must be unscheduled regardless of its requirements: it is inactive, or its machine is lost. `undefined`
@@ -36,7 +36,7 @@ export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string 
   if (!entry.isWanted) return inactiveReason
   if (entry.liveMachine !== undefined) return undefined
   if (model.machines.byId(id) !== undefined || model.stored.mayBeAlive(id)) return undefined
-  return unableReason(entry.unit.name, id, { kind: 'machine-gone' })
+  return unableToRunReason(entry.unit.name, id, { kind: 'machine-gone' })
 }
 
 /** The review phase for one unit: unschedules it if it cannot stay on its machine. */
@@ -46,9 +46,9 @@ function reviewPlace(draft: Draft, entry: UnitEntry): void {
   if (reason !== undefined) draft.unschedule(entry, reason)
   const machine = entry.liveMachine
   if (machine === undefined) return
-  const verdict = verdictToStay(model, entry, machine)
+  const verdict = verdictOnCurrentMachine(model, entry, machine)
   if (verdict.kind === 'fits') return
-  const unable = unableReason(entry.unit.name, machine.machine.id, verdict)
+  const unable = unableToRunReason(entry.unit.name, machine.machine.id, verdict)
   if (verdict.kind !== 'replace') draft.unschedule(entry, unable)
   else if (model.policy.replacement === 'whichever-is-found') displace(draft, machine, verdict.unit, unable)
 }
@@ -72,6 +72,6 @@ function displace(draft: Draft, machine: MachineEntry, name: string, reason: str
 }
 
 /** Applies fleet's `Replaces=` handling for one round, for `converge` under fleet's replacement policy. */
-export function displaceOnce(draft: Draft): void {
+export function displaceReplacedUnits(draft: Draft): void {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
 }

@@ -3,7 +3,7 @@ import { goQuote } from '@cluster/go-text'
 import type { Verdict } from './placement-rules.ts'
 
 /** Why a unit cannot stay on its machine. `''` for the verdict that it fits. */
-export function unableReason(unit: string, machine: string, verdict: Verdict): string {
+export function unableToRunReason(unit: string, machine: string, verdict: Verdict): string {
   const unable = (why: string): string => `target Machine(${machine}) unable to run unit: ${why}`
   switch (verdict.kind) {
     case 'fits':
@@ -39,7 +39,7 @@ const launchedReason = 'target state launched and unit not scheduled'
 /**
  * The reason for scheduling a pending unit. The common text is a constant, because there may be a million such tasks.
  */
-export const waitingReason = (targetState: string): string =>
+export const scheduleReason = (targetState: string): string =>
   targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
 
 /** Not in fleet, which never moves a unit together with its `MachineOf=` peer. */

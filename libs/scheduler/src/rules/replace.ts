@@ -7,7 +7,7 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
 import type { Draft } from './draft.ts'
 import { missingPeer, penaltyOf } from './placement-rules.ts'
-import { followReason, unableReason } from './reason.ts'
+import { followReason, unableToRunReason } from './reason.ts'
 
 /**
  * Moves every replaced unit that fits elsewhere, in name order. Each move separates at least one pair and creates none,
@@ -47,7 +47,7 @@ function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineE
   const { name } = entry.unit
   const verdict = { kind: 'replace', unit: by.unit.name, direction: 'replaced-by' } as const
   const reason = (member: UnitEntry): string =>
-    member === entry ? unableReason(name, from.machine.id, verdict) : followReason(name)
+    member === entry ? unableToRunReason(name, from.machine.id, verdict) : followReason(name)
   for (const member of group) draft.unschedule(member, reason(member))
   for (const member of group) draft.schedule(member, to, reason(member))
   return true

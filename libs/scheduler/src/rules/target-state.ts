@@ -5,7 +5,7 @@ import type { Policy } from '../policy.ts'
 type WithTargetState = Pick<Unit, 'targetState' | 'unknownTargetState'>
 
 /** The target state as stored in the registry; `''` if the key is missing. */
-export const targetStateWord = ({ targetState, unknownTargetState }: WithTargetState): string =>
+export const storedTargetState = ({ targetState, unknownTargetState }: WithTargetState): string =>
   targetState ?? unknownTargetState ?? ''
 
 /**

@@ -1,5 +1,5 @@
 /** The agent's decision about which units its machine should have. Rules: docs/rules/fleet.md §6.1. */
-import { byName, type UnitEntry } from '../indexes/entries.ts'
+import { compareByName, type UnitEntry } from '../indexes/entries.ts'
 import { Occupancy } from '../indexes/occupancy.ts'
 import { prepareUnits } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
@@ -56,9 +56,9 @@ export function targetUnits(
     if (takesRoom) occupancy.add(entry)
   }
   return {
-    units: accepted.sort(byName).map(targetOf),
+    units: accepted.sort(compareByName).map(targetOf),
     refused: refused
-      .sort((one, other) => byName(one.entry, other.entry))
+      .sort((one, other) => compareByName(one.entry, other.entry))
       .map(({ entry, verdict }) => ({ unit: entry.unit.name, verdict })),
     isCertain: true,
   }
