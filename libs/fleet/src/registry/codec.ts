@@ -7,7 +7,7 @@
 import type { UnitOrder, UnitReason, UnitReport } from '@cluster/fleet-api'
 import { encodeReport } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
-import { map, type Result } from '@cluster/prelude'
+import { map, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
 import { checkUnitName } from '@cluster/unit-file'
 import * as v from 'valibot'
@@ -127,6 +127,9 @@ export const decodeUnitText = (value: string): Decoded<string> =>
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
+/** A table, because a full read of the registry converts the hash of every unit. */
+const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
+
 const jobObjectSchema = anyCaseObject({
   name: requiredText('"Name" is missing or no text'),
   unitHash: v.custom<number[]>((bytes) => Array.isArray(bytes) && bytes.length === 20 && bytes.every(isByte), notAHash),
@@ -135,7 +138,7 @@ const jobObjectSchema = anyCaseObject({
 export const decodeJobObject = (value: string): Decoded<JobObject> =>
   map(parseStored(jobObjectSchema, value), ({ name, unitHash }) => ({
     name,
-    hash: unitHash.map((byte) => byte.toString(16).padStart(2, '0')).join(''),
+    hash: unitHash.map((byte) => hexBytes[byte]).join(''),
   }))
 
 /**
@@ -165,13 +168,13 @@ const machineSchema = anyCaseObject({
   seesSlice: absentIfInvalid(v.literal(true)),
 })
 
-export const decodeMachine = (value: string): Decoded<MachineObject> =>
-  map(parseStored(machineSchema, value), ({ capabilities, hostName, agent, ...machine }) => ({
-    ...machine,
-    hostName: hostName || undefined,
-    isAgent: agent,
-    engineDisabled: capabilities?.DISABLE_ENGINE === true,
-  }))
+export function decodeMachine(value: string): Decoded<MachineObject> {
+  const machine = parseStored(machineSchema, value)
+  if (!machine.ok) return machine
+  const { id, publicIp, metadata, capabilities, version, hostName, agent: isAgent, seesSlice } = machine.value
+  const engineDisabled = capabilities?.DISABLE_ENGINE === true
+  return ok({ id, publicIp, metadata, engineDisabled, version, hostName: hostName || undefined, isAgent, seesSlice })
+}
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export const encodeUnitState = ({ loadState, activeState, subState, machine, hash, report }: UnitState): string =>
@@ -194,12 +197,12 @@ const unitStateSchema = anyCaseObject({
 })
 
 /** Decodes a unit state. `machine` is `''` if the value names none. */
-export const decodeUnitState = (value: string): Decoded<UnitState> =>
-  map(parseStored(unitStateSchema, value), ({ machineState, unitHash, ...state }) => ({
-    ...state,
-    machine: machineState.id,
-    hash: unitHash,
-  }))
+export function decodeUnitState(value: string): Decoded<UnitState> {
+  const state = parseStored(unitStateSchema, value)
+  if (!state.ok) return state
+  const { loadState, activeState, subState, machineState, unitHash, report } = state.value
+  return ok({ loadState, activeState, subState, machine: machineState.id, hash: unitHash, report })
+}
 
 /** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */
 export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }

@@ -52,10 +52,11 @@ const entriesOf = (json: unknown): [string, unknown][] => (isJsonObject(json) ? 
  * other value counts as an empty object.
  */
 export function anyCaseObject<Entries extends v.ObjectEntries>(entries: Entries) {
-  const spellings = new Map(Object.keys(entries).map((name) => [name.toLowerCase(), name]))
-  const absent = Object.fromEntries(Object.keys(entries).map((name) => [name, undefined]))
+  const names = Object.keys(entries)
+  const spellings = new Map(names.map((name) => [name.toLowerCase(), name]))
   const respell = (json: unknown) => {
-    const fields: Record<string, unknown> = { ...absent }
+    const fields: Record<string, unknown> = {}
+    for (const name of names) fields[name] = undefined
     for (const [given, value] of entriesOf(json)) {
       const name = spellings.get(given.toLowerCase())
       if (name !== undefined) fields[name] = value
@@ -77,8 +78,11 @@ export const objectAsMap = <Value>(value: v.GenericSchema<unknown, Value>) =>
 export const absentIfInvalid = <Schema extends v.GenericSchema>(schema: Schema) =>
   v.fallback(v.optional(schema), undefined)
 
-/** A field as one sanitized line; `''` if it is not a string. */
-export const lineField = v.fallback(v.pipe(v.string(), v.transform(sanitizeLine)), '')
+/** A field as one sanitized line; `''` if it is not a string. Not `v.fallback`, which is slow for a missing field. */
+export const lineField = v.pipe(
+  v.unknown(),
+  v.transform((json) => (typeof json === 'string' ? sanitizeLine(json) : '')),
+)
 /** A field as a non-negative safe integer; 0 if it is anything else. */
 export const countField = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0)
 /** A field as milliseconds since 1970; 0 if it is outside the range of `Date`. */
@@ -109,7 +113,7 @@ export const metadataField = v.pipe(
 /** A field as a sanitized unit report; `undefined` if it is not one. */
 export const reportField = v.pipe(
   v.unknown(),
-  v.transform(decodeReport),
+  v.transform((json) => (json === undefined ? undefined : decodeReport(json))),
   v.transform((report) => report && sanitizeReport(report)),
 )
 
