@@ -32,13 +32,15 @@ export type ForcedChange = {
 export type LoggedChange = MembershipChange | ForcedChange
 
 /** A change and the ticket by which its requester recognizes it. */
-type Ticketed = {
+export type TicketedChange = {
   readonly ticket: string
   readonly change: LoggedChange
   /** The requester's applied index when it checked the conditions of membership-rules.ts. */
   readonly checkedIndex?: number
   /** The cluster time of the request. */
   readonly timeMs?: number
+  /** As in `ChangeOptions`. */
+  readonly isForced?: boolean | undefined
 }
 
 /** Raft never applies a forced change: it starts from the configuration after it. */
@@ -47,13 +49,13 @@ const effectOf = (change: LoggedChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** Converts a request into Raft's form. The request travels as its context. */
-export const toConfigurationChange = (ticketed: Ticketed): ConfigurationChange => ({
+export const toConfigurationChange = (ticketed: TicketedChange): ConfigurationChange => ({
   changes: [{ kind: effectOf(ticketed.change), member: ticketed.change.id }],
   context: JSON.stringify(ticketed),
 })
 
 /** The request behind a change. Undefined if the leader made the change itself, as when it promotes a learner. */
-export const ticketedChangeOf = ({ context }: ConfigurationChange): Ticketed | undefined =>
+export const ticketedChangeOf = ({ context }: ConfigurationChange): TicketedChange | undefined =>
   context === undefined ? undefined : JSON.parse(context)
 
 /** The request in the data of a configuration entry, if there is one. */

@@ -193,7 +193,8 @@ export class AppliedMembership {
       this.#waiting.get(ticket)?.(refusal)
       return
     }
-    link.send({ type: 'propose-change', change: toConfigurationChange({ ...request, checkedIndex: appliedIndex() }) })
+    const checked = { ...request, checkedIndex: appliedIndex(), isForced: options.isForced }
+    link.send({ type: 'propose-change', change: toConfigurationChange(checked) })
     timers.after(retryMs, () => {
       const settle = this.#waiting.get(ticket)
       if (settle === undefined) return

@@ -10,6 +10,24 @@ it.each([
 ])('a request that %s is admitted or not', (_, checkedIndex, timeMs, isAdmitted) => {
   const membership = new Membership(createTestCluster().leader.raft, 10, (madeMs) => madeMs < 1000)
   membership.noteChange(20)
-  const change = toConfigurationChange({ ticket: '1', change: { kind: 'remove', id: 'b' }, checkedIndex, timeMs })
+  const change = toConfigurationChange({
+    ticket: '1',
+    change: { kind: 'add', id: 'd', peerUrls: [] },
+    checkedIndex,
+    timeMs,
+  })
   expect(membership.admits(change)).toBe(isAdmitted)
+})
+
+it('the leader admits the removal of a voter once a majority of the others has answered since the request', () => {
+  const membership = new Membership(createTestCluster().leader.raft, 0, () => false)
+  const request = { ticket: '1', change: { kind: 'remove', id: 'b' } } as const
+  const removal = toConfigurationChange(request)
+  membership.noteHeartbeatReply('c')
+  expect(membership.admits(removal)).toBe(false)
+  membership.noteHeartbeatReply('b')
+  expect(membership.admits(removal)).toBe(false)
+  expect(membership.admits(toConfigurationChange({ ...request, ticket: '2', isForced: true }))).toBe(true)
+  membership.noteHeartbeatReply('c')
+  expect(membership.admits(removal)).toBe(true)
 })

@@ -1,6 +1,6 @@
 /** The consensus thread's view of the members: filters membership changes that must not be proposed, and promotes learners. */
 import { type ConfigurationChange, type MemberId, membersOf, type Raft } from '@cluster/raft'
-import { ticketedChangeOf } from '../member-changes.ts'
+import { type TicketedChange, ticketedChangeOf } from '../member-changes.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
@@ -10,6 +10,8 @@ export class Membership {
   readonly #hasExpired: (timeMs: number) => boolean
   /** No entry after this index has changed the membership. */
   #lastChangeIndex: number
+  /** On the leader, by ticket: the members that have answered a heartbeat since a removal was first requested. */
+  readonly #removals = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
   #others: readonly MemberId[] = []
   #isAlone = false
   /** The index of the latest promotion that this member proposed. */
@@ -44,6 +46,14 @@ export class Membership {
   /** Call it for each applied configuration entry, and for each snapshot from a leader. */
   noteChange(index: number): void {
     this.#lastChangeIndex = index
+    this.#removals.clear()
+  }
+
+  noteHeartbeatReply(from: MemberId): void {
+    for (const [ticket, { timeMs, answered }] of this.#removals) {
+      if (this.#hasExpired(timeMs)) this.#removals.delete(ticket)
+      else answered.add(from)
+    }
   }
 
   /**
@@ -52,8 +62,24 @@ export class Membership {
    * its requester checked.
    */
   admits(change: ConfigurationChange): boolean {
-    const { checkedIndex = 0, timeMs = 0 } = ticketedChangeOf(change) ?? {}
-    return checkedIndex >= this.#lastChangeIndex && !this.#hasExpired(timeMs)
+    const request = ticketedChangeOf(change)
+    if (request === undefined) return false
+    const { checkedIndex = 0, timeMs = 0 } = request
+    return checkedIndex >= this.#lastChangeIndex && !this.#hasExpired(timeMs) && this.#keepsQuorum(request)
+  }
+
+  /**
+   * The requester needs seconds to notice that a member has failed. So the leader removes a voter only after a majority of
+   * the remaining ones has answered a heartbeat. Until then it drops the request, which the requester repeats.
+   */
+  #keepsQuorum({ ticket, change, isForced, timeMs = 0 }: TicketedChange): boolean {
+    const { id, role, status } = this.#raft
+    const { voters } = status.configuration
+    if (role.kind !== 'leader' || change.kind !== 'remove' || isForced || !voters.includes(change.id)) return true
+    const removal = this.#removals.get(ticket) ?? { timeMs, answered: new Set([id]) }
+    this.#removals.set(ticket, removal)
+    const remaining = voters.filter((voter) => voter !== change.id)
+    return 2 * remaining.filter((voter) => removal.answered.has(voter)).length > remaining.length
   }
 
   /** On the leader, proposes to make a voter of one learner that has nearly caught up. */
