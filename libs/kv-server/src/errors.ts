@@ -68,7 +68,7 @@ export function fromReplicaError(
   const name = sharedWithReplica.find((one) => error.code === `replica/${one}`)
   if (name === undefined) return error
   const hints: Partial<Record<typeof name, string>> = {
-    'lost-log': `if its latest data directory is lost, replace it by a new member: kvctl member remove ${memberId}, kvctl member add NAME PEER-URL, move ${directory} aside, and start it with --initial-cluster-state existing`,
+    'lost-log': `if its latest data directory is lost, replace it by a new member: kvctl member remove ${memberId}, kvctl member add NAME PEER-URL, move ${directory} aside, and start it with --initial-cluster-state existing. If most members are in this state, stop all, and start the one with the newest data once with --force-new-cluster`,
     'wrong-identity':
       'if this is a restored backup, or the others are gone for good, start it once with --force-new-cluster (a program: member.isForcedNewCluster)',
   }

@@ -194,3 +194,44 @@ it('members that all have new URLs find each other, and correct the member list'
   await b.catchUp()
   expect([b.lines, b.members.map(({ url }) => url)]).toEqual([['kept'], urls])
 })
+
+it.each(['before', 'during'])(
+  'a signal that fires %s a start without a majority ends it, and frees its resources',
+  async (when) => {
+    const members = { a: await freeUrl(), b: await freeUrl() }
+    const timing = { heartbeatMs: 20, electionMs: 200 }
+    const controller = new AbortController()
+    if (when === 'before') controller.abort()
+    const starting = openJournal('a', members, { timing, signal: controller.signal })
+    if (when === 'during')
+      await vi.waitUntil(
+        () =>
+          fetch(`${members.a}/status`).then(
+            ({ ok }) => ok,
+            () => false,
+          ),
+        { timeout: 30_000 },
+      )
+    controller.abort()
+    await expect(starting).rejects.toThrow(/abort/i)
+    // The directory and the port can be used again.
+    const [a] = await Promise.all([openJournal('a', members, { timing }), openJournal('b', members, { timing })])
+    expect(await a.propose('line')).toBe(1)
+  },
+)
+
+it('a command whose signal fires is rejected as aborted, and is not applied when the majority returns', async () => {
+  const members = { a: await freeUrl(), b: await freeUrl() }
+  const timing = { heartbeatMs: 20, electionMs: 200 }
+  const [a, b] = await Promise.all([openJournal('a', members, { timing }), openJournal('b', members, { timing })])
+  await expect(a.propose('never', { signal: AbortSignal.abort() })).rejects.toMatchObject({ failure: 'aborted' })
+  await b.close()
+  await vi.waitUntil(() => a.status.leaderId === undefined, { timeout: 30_000 })
+  const controller = new AbortController()
+  const proposed = a.propose('withdrawn', { signal: controller.signal })
+  controller.abort()
+  await expect(proposed).rejects.toMatchObject({ failure: 'aborted' })
+  await openJournal('b', members, { timing })
+  await a.propose('kept')
+  expect(a.lines).toEqual(['kept'])
+})

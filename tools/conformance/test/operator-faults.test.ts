@@ -1,5 +1,5 @@
 /** Mistakes of operators, made with real kvd processes: lost and copied disks, forced clusters, wrong addresses. */
-import { cpSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
@@ -24,15 +24,15 @@ async function createMembers(founderCount: number) {
       peerUrl,
       directory: join(programs.folder, name),
       /** Starts the process, without waiting for it. */
-      spawn: (flags = ''): Program => {
+      spawn: (flags = '', variables = {}): Program => {
         const listed = all.slice(0, Math.max(founderCount, at + 1)).map((one) => `${one.name}=${one.peerUrl}`)
         program = programs.start(`kvd --name ${name} --data-dir ${name} --initial-cluster ${listed.join()}
           --listen-client-urls ${url} --advertise-client-urls ${url} --heartbeat-interval 50 --election-timeout 500
-          --listen-peer-urls ${member.peerUrl} --initial-advertise-peer-urls ${member.peerUrl} ${flags}`)
+          --listen-peer-urls ${member.peerUrl} --initial-advertise-peer-urls ${member.peerUrl} ${flags}`, { variables })
         return program
       },
-      start: async (flags = ''): Promise<Program> => {
-        const started = member.spawn(flags)
+      start: async (flags = '', variables = {}): Promise<Program> => {
+        const started = member.spawn(flags, variables)
         await expect.poll(started.said).toContain('listening for client requests')
         return started
       },
@@ -203,6 +203,26 @@ it('--force-new-cluster is not undone by an uncommitted addition, and works on a
       await member.stop()
     }
   }
+})
+
+it('a backup keeps a clock reset, and is restored beside the marker of an earlier forced start', async () => {
+  const [a] = await createMembers(1)
+  const yearAhead = { NODE_OPTIONS: '--import=data:text/javascript,{const{now}=Date;Date.now=()=>now()+31536e6}' }
+  await a.start('', yearAhead)
+  await ask(`${a.url}/v2/keys/lease?value=1&ttl=86400`, { method: 'PUT' })
+  await a.stop()
+  await a.start(forced)
+  expect(await a.kvctl('reset-clock')).toContain("Set the cluster's time back")
+  expect(await a.kvctl(`backup --data-dir ${a.directory} --backup-dir ${a.directory}.backup`)).toBe('')
+  await a.stop()
+  // As `rm -r DIRECTORY/*` does.
+  for (const name of readdirSync(a.directory).filter((one) => !one.startsWith('.')))
+    rmSync(join(a.directory, name), { recursive: true })
+  cpSync(`${a.directory}.backup`, a.directory, { recursive: true })
+  await a.start(forced)
+  const { ttl, expiration } = JSON.parse(await ask(`${a.url}/v2/keys/lease`)).node
+  const hoursOf = (seconds: number): number => Math.round(seconds / 3600)
+  expect([hoursOf(ttl), hoursOf((Date.parse(expiration) - Date.now()) / 1000)]).toEqual([24, 24])
 })
 
 it('cluster-health does not call a member healthy when a restored backup answers at its URL', async () => {

@@ -14,14 +14,18 @@ export type ForceOptions = {
   /** Makes this member the only one, whatever the log says. */
   readonly isForcedNewCluster?: boolean | undefined
   /** Without it, `isForcedNewCluster` acts at every start. */
-  readonly forceMarker?: ForceMarker | undefined
+  readonly forceMarker?: ((owner: string) => ForceMarker) | undefined
   /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
   readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
   readonly log: Logger
 }
 
 /** Decides whether this start forces a new cluster, and logs why the option is ignored. */
-export function shouldForce({ isForcedNewCluster, forceMarker, log }: ForceOptions, lastIndex: number): boolean {
+export function shouldForce(
+  { isForcedNewCluster, log }: ForceOptions,
+  forceMarker: ForceMarker | undefined,
+  lastIndex: number,
+): boolean {
   if (isForcedNewCluster !== true) {
     forceMarker?.set(false)
     return false

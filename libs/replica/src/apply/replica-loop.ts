@@ -5,6 +5,7 @@
 import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
 import { exclusionError } from '../errors.ts'
+import type { ForceMarker } from '../force-marker.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { clockProblems } from '../problems.ts'
 import type { Caller, ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
@@ -349,9 +350,14 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else this.#restore(opened.snapshot)
   }
 
+  get #forceMarker(): ForceMarker | undefined {
+    const { memberId, extra } = this.opened.identity
+    return this.#options.forceMarker?.(`${memberId} ${extra}`)
+  }
+
   #onRecovered(lastIndex: number): void {
     const { membership } = this.#parts
-    if (shouldForce(this.#options, lastIndex)) {
+    if (shouldForce(this.#options, this.#forceMarker, lastIndex)) {
       this.#forceNewCluster().catch((error: unknown) => this.#fail(toError(error)))
       return
     }
@@ -394,7 +400,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #onCaughtUp(electionMs: number): void {
     const { timeExchange } = this.#parts
     // The forced entry is durable by now. After a crash before this point, the next start forces again, which is harmless.
-    if (this.#options.isForcedNewCluster) this.#options.forceMarker?.set(true)
+    if (this.#options.isForcedNewCluster) this.#forceMarker?.set(true)
     timeExchange.learn(Math.max(clockRoundTripMsMax, electionMs / 2), () => {
       this.#state = 'serving'
       this.#shareTime()

@@ -42,12 +42,17 @@ export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
   }
 }
 
-/** A missing or unreadable file counts as empty, because the peers show their logs again. */
+/** A missing or damaged file counts as empty, because the peers show their logs again. */
 function readPeers(path: string, owner: string): Record<string, ClaimedLog> | undefined {
   try {
     const stored = JSON.parse(readFileSync(path, 'utf8'))
-    return stored.owner === owner ? stored.peers : undefined
+    return stored.owner === owner && Object.values(stored.peers).every(isClaimedLog) ? stored.peers : undefined
   } catch {
     return undefined
   }
+}
+
+function isClaimedLog(value: unknown): boolean {
+  const { incarnation, origin, term, index } = Object(value)
+  return [incarnation, origin].every((text) => typeof text === 'string') && [term, index].every(Number.isSafeInteger)
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -40,3 +40,13 @@ it('the logs of the peers are known after a restart, but not to a new log in the
   expect(openPeerLogs(directory, 'a 11').logs.all).toEqual({ b: { ...first, term: 3, index: 40 } })
   expect(openPeerLogs(directory, 'a 22').logs.all).toEqual({})
 })
+
+it.each(['null', '{"b":null}', '{"b":{"term":3,"index":40}}', '{"b":'])(
+  'a file with the damaged records %s refuses no peer',
+  async (peers) => {
+    const directory = await mkdtemp(join(tmpdir(), 'peer-logs-'))
+    onTestFinished(() => rm(directory, { recursive: true }))
+    await writeFile(join(directory, '.peer-logs'), `{"owner":"a","peers":${peers}}`)
+    expect(openPeerLogs(directory, 'a').logs.findLoss('b', first)).toBeUndefined()
+  },
+)

@@ -1,0 +1,20 @@
+import { createMemoryDisk } from '@cluster/testing/memory-disk'
+import { expect, it } from 'vitest'
+import { createForceMarker } from './force-marker.ts'
+
+it('the marker that another log has left in the directory is ignored, and replaced', () => {
+  const markerOf = createForceMarker('/data', createMemoryDisk(['/data']))
+  const [old, restored] = [markerOf('a1 aa'), markerOf('b2 bb')]
+  old.set(true)
+  expect([old.isSet(), restored.isSet()]).toEqual([true, false])
+  restored.set(true)
+  expect([old.isSet(), restored.isSet()]).toEqual([false, true])
+  restored.set(false)
+  expect(restored.isSet()).toBe(false)
+})
+
+it('a marker whose content was lost in a crash counts as set', () => {
+  const disk = createMemoryDisk(['/data'])
+  disk.open('/data/.forced', 'create').close()
+  expect(createForceMarker('/data', disk)('a1 aa').isSet()).toBe(true)
+})
