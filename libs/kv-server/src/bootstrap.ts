@@ -3,7 +3,7 @@
  * and URLs. If a crash interrupts this, the next start completes it. Rules: docs/rules/etcd-v2.md §2.1, §5.1, §8.1.
  */
 import type { Command } from '@cluster/kv-store/v2'
-import { byteStringOf } from '@cluster/prelude'
+import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { type Founder, foreignData } from '@cluster/replica/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
 import type { JoinedCluster } from './join-cluster.ts'
@@ -17,7 +17,6 @@ import {
   publishMemberCommand,
   readMember,
   readMembers,
-  updateMemberCommand,
 } from './membership.ts'
 import { commit } from './replica/commit.ts'
 import type { Replica } from './replica/replica.ts'
@@ -70,7 +69,12 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
  *
  * @throws KvServerError `kv-server/start-failed`
  */
-export async function bootstrap(replica: Replica, settings: MemberSettings, signal?: AbortSignal): Promise<void> {
+export async function bootstrap(
+  replica: Replica,
+  settings: MemberSettings,
+  signal?: AbortSignal,
+  log: Logger = silentLogger,
+): Promise<void> {
   const { store, status } = replica
   const { memberId } = status
   // This member was removed during its start, and is about to shut down. Registering again would prevent every other
@@ -87,7 +91,7 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   }
   const peerUrls = settings.peerUrls.map(byteStringOf).sort()
   if (settings.publishesPeerUrls === true && readMember(store, memberId)?.peerUrls.join() !== peerUrls.join()) {
-    await write(replica, updateMemberCommand(memberId, peerUrls))
+    await publishPeerUrls(replica, peerUrls, log)
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
   // Retried after a timeout, because the other members may be down just now. The write is idempotent.
@@ -99,6 +103,19 @@ export async function bootstrap(replica: Replica, settings: MemberSettings, sign
   const version = clusterVersionCommand(settings.clusterVersion)
   if (replica.members.length === 1) await write(replica, version)
   else await commit(replica, { ...version, kind: 'create' })
+}
+
+/** A failure does not stop the start, because the other members also find this one by the URLs in its handshake. */
+async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[], log: Logger): Promise<void> {
+  try {
+    await replica.changeMembers({ kind: 'update', id: replica.status.memberId, peerUrls })
+  } catch (error) {
+    if (!isClusterError(error)) throw error
+    log.warn('the member list keeps the old peer URL of this member until its next start', {
+      error: error.message,
+      hint: error.hint ?? '',
+    })
+  }
 }
 
 function write(replica: Replica, command: Command, isPatient = () => false): Promise<void> {

@@ -200,7 +200,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     let graceMs = 1000
     closers.push(() => replica.close(graceMs))
     const addresses = options.listen.map(({ address, tls }) => urlOf(address, tls !== undefined))
-    await bootstrap(replica, { ...defaultMember, clientUrls: addresses, ...options.member }, options.signal)
+    await bootstrap(replica, { ...defaultMember, clientUrls: addresses, ...options.member }, options.signal, log)
     const refusals = createRefusalLog(log, () =>
       options.listen.map(({ address }) => renderListenAddress(address)).join(', '),
     )

@@ -4,7 +4,7 @@ import { type MemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
 import { describe, expect, it, vi } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
-import { readMembers } from '../src/membership.ts'
+import { readMember, readMembers } from '../src/membership.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { submit } from '../src/replica/submit.ts'
 import { createStats } from '../src/v2/stats.ts'
@@ -105,6 +105,21 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it.each(['leader', 'follower'])(
+    'refuse to remove the %s when the third member has only just failed',
+    async (role) => {
+      const { network, settle, start, until } = createCluster()
+      const members = await settle(Promise.all(ids.map((id) => start(id))))
+      const leader = await until(() => members.find(isLeader))
+      const [down = '', follower = ''] = ids.filter((id) => id !== leader.status.memberId)
+      network.passes = ({ from, to }) => from !== down && to !== down
+      const removal = { kind: 'remove', id: role === 'leader' ? leader.status.memberId : follower } as const
+      await expect(settle(leader.changeMembers(removal))).rejects.toMatchObject({ code: 'replica/quorum-at-risk' })
+      expect((await settle(propose(leader, append('x')))).kind).toBe('applied')
+      await settle(Promise.all(members.map((member) => member.close(20))))
+    },
+  )
+
   it('add one member when two of them are asked at once for the same peer URL', async () => {
     const { settle, start } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))
@@ -116,6 +131,20 @@ describe('three members', () => {
     )
     expect((await settle(Promise.all(additions))).sort()).toEqual(['added', 'replica/invalid-member'])
     expect(members.map((member) => member.members.length)).toEqual([4, 4, 4])
+    await settle(Promise.all(members.map((member) => member.close(20))))
+  })
+
+  it('publish a new peer URL at a start, unless another member has it', async () => {
+    const { settle, start } = createCluster()
+    const members = await settle(Promise.all([start('a1'), start('b2'), start('c3')]))
+    const [moved] = members
+    const settings = { name: 'a', clientUrls: [], clusterToken: '', clusterVersion: '2.3.0', publishesPeerUrls: true }
+    const publish = async (peerUrl: string) => {
+      await settle(bootstrap(moved, { ...settings, peerUrls: [peerUrl] }))
+      return readMember(moved.store, 'a1')?.peerUrls
+    }
+    expect(await publish('http://b2:2380')).toEqual(['http://a1:2380'])
+    expect(await publish('http://new:2380')).toEqual(['http://new:2380'])
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
