@@ -244,7 +244,8 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
       request('GET certificates', signal, () => (cluster.isOriginal ? unsupported() : cluster.certificates)),
     store: (signal) => request('GET store', signal, () => (cluster.isOriginal ? unsupported() : cluster.store)),
     addStoreMember: (url, signal) => request(`ADD ${url}`, signal, () => 'done'),
-    removeStoreMember: (id, signal) => request(`REMOVE ${id}`, signal, () => 'done'),
+    removeStoreMember: (id, query, signal) =>
+      request(`REMOVE ${id}${query?.isForced ? ' by force' : ''}`, signal, () => 'done'),
     changeMetadata: async () => 'done',
     why: (name, signal) =>
       request(`WHY ${name}`, signal, () => {

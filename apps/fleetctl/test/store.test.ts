@@ -133,6 +133,13 @@ describe('store remove', () => {
     },
   )
 
+  it('with --force, does not wait for a leader that the remaining members cannot elect', async () => {
+    world.cluster.store = { mayFail: 0, members: [member(1), member(2), member(3, { behind: undefined })] }
+    const { exit, stdout } = await store('remove', '--force', 'm1')
+    expect([exit, stdout]).toEqual([0, expect.stringContaining('takes no changes until 1 more member can be reached')])
+    expect(changes()).toEqual(['REMOVE 11 by force'])
+  })
+
   it('succeeds when the fleetd that it asks is the one that ends', async () => {
     world.cluster.failWith = (request) =>
       changes().length > 0 && !request.startsWith('REMOVE') ? refusal(503, 'stopping') : undefined

@@ -86,6 +86,12 @@ const logNumber = (pattern: RegExp) => converted(v.pipe(v.string(), v.regex(patt
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
 const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
 
+const forceParameter = converted(
+  v.pipe(v.string(), v.regex(/^(true|false)$/, '"force" is true or false')),
+  (text) => text === 'true',
+  String,
+)
+
 const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
 const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
 const invalidRoles = 'expect an object with a list of texts under "roles"'
@@ -201,9 +207,12 @@ export const routes = {
       invalidPeerUrl,
     ),
   }),
-  /** Removes a member by its ID. Refused if the remaining members would have no quorum. */
+  /** Removes a member by its ID. Refused if the remaining members would have no quorum, unless it is forced. */
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
+    query: object({
+      isForced: wireField('force', described('Even if the others would be no majority', v.optional(forceParameter))),
+    }),
   }),
   /** The users and their roles. */
   accessRules: route('GET', '/fleet/v1/access', 'read', {

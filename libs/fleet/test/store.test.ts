@@ -1,5 +1,6 @@
 /** Which machines keep the store, and which changes of that are refused. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
+import { ClusterError } from '@cluster/prelude'
 import { startCluster, storeMember, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 
@@ -55,6 +56,29 @@ it.each([
   expect([answer.status, answer.text]).toEqual([status, expect.stringContaining(words)])
   expect(ids()).toBe(status === 204 ? before.replace(id, '').trim() : before)
 })
+
+it.each([
+  ['a1 b2 c3-', 'true', 204],
+  ['a1 b2 c3-', 'false', 409],
+  ['a1 b2 c3-', 'yes', 400],
+  ['a1- b2 c3-', 'true', 409],
+  ['a1? b2', 'true', 409],
+])('of %s, removing b2 with force=%s is answered with %i', async (members, force, status) => {
+  given(members)
+  expect((await cluster.ask('DELETE', `/fleet/v1/store/b2?force=${force}`)).status).toBe(status)
+  expect(ids().includes('b2')).toBe(status !== 204)
+})
+
+it.each(['replica/quorum-at-risk', 'replica/invalid-member'])(
+  "answers the store's own refusal %s with 409 and its reason, and passes force on to the store",
+  async (code) => {
+    const refusal = new ClusterError(code, 'no answer from c3', { hint: 'first repair it' })
+    cluster.machine(0).storeRefusals.push(refusal, refusal)
+    const answer = await cluster.ask('DELETE', '/fleet/v1/store/b2')
+    expect([answer.status, answer.text]).toEqual([409, expect.stringContaining('no answer from c3; first repair it')])
+    expect((await cluster.ask('DELETE', '/fleet/v1/store/b2?force=true')).status).toBe(204)
+  },
+)
 
 it('adds a member by its peer URL, once, and only while the store takes changes', async () => {
   const add = async (peerURL: unknown) => (await cluster.ask('POST', '/fleet/v1/store', { peerURL })).status

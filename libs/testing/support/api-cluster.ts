@@ -9,6 +9,8 @@ type Recorded = {
   readonly audited: AuditEntry[]
   /** The store's membership as this machine's fleetd sees it. */
   readonly storeMembers: FleetStoreMember[]
+  /** The errors with which the store rejects the next removals that are not forced. */
+  readonly storeRefusals: Error[]
 }
 
 export type TestMachine = testing.TestMachine & Recorded
@@ -89,6 +91,7 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
   const id = idOf(index)
   const audited: AuditEntry[] = []
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
+  const storeRefusals: Error[] = []
   const ports: testing.TestMachineOptions['ports'] = {
     readLog: async function* ({ unit, lines }) {
       yield* Array.from({ length: Math.min(lines, 3) }, (_, at) => ({
@@ -104,7 +107,8 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
       add: async (peerUrl) => {
         storeMembers.push(storeMember('d4', { name: '', peerUrls: [peerUrl], votes: false, behind: undefined }))
       },
-      remove: async (member) => {
+      remove: async (member, { isForced }) => {
+        if (!isForced && storeRefusals.length > 0) throw storeRefusals.shift()
         storeMembers.splice(
           storeMembers.findIndex((one) => one.id === member),
           1,
@@ -113,7 +117,7 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
     },
     audit: (entry) => audited.push(entry),
   }
-  return { ports, recorded: { audited, storeMembers } }
+  return { ports, recorded: { audited, storeMembers, storeRefusals } }
 }
 
 export function requestOf(

@@ -26,9 +26,12 @@ async function createMembers(founderCount: number) {
       /** Starts the process, without waiting for it. */
       spawn: (flags = '', variables = {}): Program => {
         const listed = all.slice(0, Math.max(founderCount, at + 1)).map((one) => `${one.name}=${one.peerUrl}`)
-        program = programs.start(`kvd --name ${name} --data-dir ${name} --initial-cluster ${listed.join()}
+        program = programs.start(
+          `kvd --name ${name} --data-dir ${name} --initial-cluster ${listed.join()}
           --listen-client-urls ${url} --advertise-client-urls ${url} --heartbeat-interval 50 --election-timeout 500
-          --listen-peer-urls ${member.peerUrl} --initial-advertise-peer-urls ${member.peerUrl} ${flags}`, { variables })
+          --listen-peer-urls ${member.peerUrl} --initial-advertise-peer-urls ${member.peerUrl} ${flags}`,
+          { variables },
+        )
         return program
       },
       start: async (flags = '', variables = {}): Promise<Program> => {

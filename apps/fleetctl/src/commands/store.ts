@@ -1,6 +1,7 @@
 /** `fleetctl store`: shows and changes the members of the store inside fleetd. Not in the original. */
 
 import {
+  booleanFlag,
   type CommandGroup,
   exitCodes,
   isInterruption,
@@ -34,26 +35,22 @@ import {
 } from '../print/messages.ts'
 import { type ListColumns, tableOf } from '../shared/lists.ts'
 
-/** Declares `add` or `remove`. */
-const changeCommand = (name: string, summary: string, description: string, change: typeof add) => ({
-  name,
-  summary,
-  ...fleetCommand({
-    usage: 'MACHINE|URL',
-    description,
-    flags: outputFlags,
-    argsMax: 1,
-    completionsFrom: machineCompletions,
-    run: async (context, { args: [wanted = ''] }) => {
-      if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
-      return await withStore(context, name, async (store) => {
-        // Without a quorum fleetd cannot list machines, but members can still be named by address.
-        const listed = await emptyOnError(context.fleet.listMachines(context.signal))
-        return await change(context, store, wanted, machinesById(listed))
-      })
-    },
-  }),
-})
+const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletions } as const
+
+/** Runs `add` or `remove` with the store's membership and the machines. */
+async function runChange(
+  context: FleetContext,
+  name: string,
+  wanted: string,
+  change: (store: FleetStore, machines: MachinesById) => Promise<number>,
+): Promise<number> {
+  if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
+  return await withStore(context, name, async (store) => {
+    // Without a quorum fleetd cannot list machines, but members can still be named by address.
+    const listed = await emptyOnError(context.fleet.listMachines(context.signal))
+    return await change(store, machinesById(listed))
+  })
+}
 
 export const command: CommandGroup<Context> = {
   description:
@@ -76,18 +73,30 @@ export const command: CommandGroup<Context> = {
           withStore(context, 'status', async (store) => printStore(context, store, flags.output)),
       }),
     },
-    changeCommand(
-      'add',
-      'Let one more machine keep the store',
-      'Waits until the machine has all data and counts.',
-      add,
-    ),
-    changeCommand(
-      'remove',
-      'Take a machine out of the store for good',
-      'Refused while the others would be no majority.',
-      remove,
-    ),
+    {
+      name: 'add',
+      summary: 'Let one more machine keep the store',
+      ...fleetCommand({
+        ...changeOperand,
+        description: 'Waits until the machine has all data and counts.',
+        flags: outputFlags,
+        run: (context, { args: [wanted = ''] }) =>
+          runChange(context, 'add', wanted, (store, machines) => add(context, store, wanted, machines)),
+      }),
+    },
+    {
+      name: 'remove',
+      summary: 'Take a machine out of the store for good',
+      ...fleetCommand({
+        ...changeOperand,
+        description: 'Refused while the others would be no majority.',
+        flags: { ...outputFlags, force: booleanFlag({ help: 'Remove it even if the others would be no majority' }) },
+        run: (context, { args: [wanted = ''], flags }) =>
+          runChange(context, 'remove', wanted, (store, machines) =>
+            remove(context, store, wanted, machines, flags.force),
+          ),
+      }),
+    },
   ],
 }
 
@@ -187,6 +196,7 @@ async function remove(
   store: FleetStore,
   wanted: string,
   machines: MachinesById,
+  isForced: boolean,
 ): Promise<number> {
   const { io, fleet, signal } = context
   const [member, ...more] = findStoreMembers(wanted, store, machines)
@@ -195,8 +205,15 @@ async function remove(
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
     return printRefusal(context, `Nothing done: ${why}`)
   }
-  await fleet.removeStoreMember(member.id, signal)
+  await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
   io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)
+  // After a forced removal there may be no majority, and so no leader to wait for.
+  const remaining = store.members.filter((other) => other !== member && other.votes)
+  const mayFail = remaining.filter(({ behind }) => behind !== undefined).length - Math.floor(remaining.length / 2) - 1
+  if (isForced && mayFail < 0) {
+    io.stdout.write(faultToleranceText({ mayFail, members: remaining }))
+    return exitCodes.done
+  }
   const isLed = ({ members }: FleetStore): boolean => members.some(({ id, leads }) => leads && id !== member.id)
   if (member.behind === undefined) return await untilStore(context, 'the member is removed', isLed)
   io.stdout.write(

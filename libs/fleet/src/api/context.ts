@@ -18,7 +18,7 @@ export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCe
 export type StoreMembers = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
   readonly add: (peerUrl: string) => Promise<void>
-  readonly remove: (id: string) => Promise<void>
+  readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }
 
 /** The dependencies of the API's handlers. */

@@ -34,7 +34,8 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
   return await replyToChange(store.add(peerUrl))
 }
 
-export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name: id }) => {
+export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name: id, input }) => {
+  const isForced = input.isForced === true
   if (store === undefined) return noMembers()
   const members = await store.list()
   if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
@@ -42,11 +43,11 @@ export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ sto
   if (!others.some(({ votes }) => votes))
     return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
   if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
-  if (failureTolerance(others) < 0) {
+  if (!isForced && failureTolerance(others) < 0) {
     const away = namesOf(others.filter((member) => member.votes && !isReachable(member)))
     return errorReply(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
   }
-  return await replyToChange(store.remove(id))
+  return await replyToChange(store.remove(id, { isForced }))
 }
 
 /** The store has the last word: it checks each change against the membership to which it is applied. */
