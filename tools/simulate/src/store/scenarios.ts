@@ -340,7 +340,8 @@ async function removeHealthyMember(operator: Operator): Promise<void> {
   operator.request(world.pick(healthy), { method: 'DELETE', path: `/${world.pick(healthy).id}` }, (status) => {
     if (status !== 409) violated('a removal that costs the majority is refused', `the answer is ${status}`)
   })
-  await operator.sleep(500)
+  // If only the leader holds the removal back, the answer is a timeout, which the crash below must not cut off.
+  await operator.sleep(8_000)
   for (const { name } of down) startWebServer(operator, name)
   world.pick(healthy).crash(0)
   await operator.sleep(1_000)
