@@ -4,7 +4,7 @@ import { describeStep, type Step } from '@cluster/cloud-config'
 import { type Change, type ChangeContext, planChange } from './change.ts'
 
 export type ApplyOptions = Omit<ChangeContext, 'hasChanged'> & {
-  /** Files of an earlier document, to be removed first. */
+  /** Files that an earlier cloud-config wrote and this one does not. They are removed first. */
   readonly obsolete: readonly string[]
   /** Print the changes without making them. */
   readonly isDryRun: boolean

@@ -94,7 +94,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
     keyLabel,
     gunzip: (bytes) => gunzipSync(bytes),
   })
-  // A finding that drops a value becomes an error, because the document would be only partly applied.
+  // A warning that a cloud-config value is ignored becomes an error: the config would be only partly applied.
   const findings = plan.findings.map(
     (found): CloudConfigFinding => (found.losesValue ? { ...found, severity: 'error' } : found),
   )
@@ -111,7 +111,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
   if (plan.kind === 'ignition') return 0
   const { config } = plan
   const workspace = `${root}${input.workspace}`
-  // A missing document is not an empty one: if the platform has lost it, no files are removed.
+  // Missing user-data is not an empty config: if the cloud platform has lost it, files of earlier runs are kept.
   const isThere = plan.kind !== 'empty'
   const steps = withImplicitSteps({ steps: plan.steps, config, metadata: userData, users, keyLabel })
   const { changes, failures } = await applySteps(steps, {

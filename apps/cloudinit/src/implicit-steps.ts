@@ -22,8 +22,8 @@ export function withImplicitSteps({ steps, config, metadata, users, keyLabel }: 
 }
 
 /**
- * Merges all of core's keys under one label into a single step, placed after the user is created. A step replaces the
- * keys under its label, so two steps would undo each other on every run.
+ * Merges all steps that add SSH keys for the user `core` under one label into a single step, placed after the user is
+ * created. A step replaces the `authorized_keys` lines with its label, so two steps would undo each other on every run.
  */
 function joinKeysOfCore(steps: readonly Step[], label: string, fromPlatform: readonly string[]): readonly Step[] {
   const others: Step[] = []

@@ -1,4 +1,4 @@
-/** Runs `check` in the first network that knows the peer. If none does, throws the last network's error. */
+/** Runs the peer path check in the first overlay network that has a lease for the peer; else throws the last error. */
 
 import type { CheckReport } from '@cluster/flannel'
 import { assert, isClusterError } from '@cluster/prelude'

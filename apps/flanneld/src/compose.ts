@@ -97,7 +97,7 @@ export async function runFlanneld(
   log.info('Exiting cleanly...')
 }
 
-/** The part of the configuration that `@cluster/flannel` takes. */
+/** Extracts the overlay service's options, which `createFlannel` takes, from the daemon's configuration. */
 export const serviceConfig = (config: FlanneldConfig): NonNullable<FlannelOptions['config']> => ({
   masquerade: config.isMasquerading,
   forward: config.isForwarding,

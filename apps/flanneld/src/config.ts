@@ -69,7 +69,7 @@ function publicIpOf(settings: Settings): Ip4 | undefined {
   throw usageError(`invalid public IP address: ${text}`, hint)
 }
 
-/** The flag or the variable that a value comes from. */
+/** Names the flag or environment variable that set a value, for error messages. */
 function placeOf({ sources }: Settings, name: keyof typeof flags): string {
   const source = sources[name]
   return source.kind === 'environment' ? source.variable : `--${flagName(name)}`

@@ -12,9 +12,9 @@ export type FlagOutcome =
   /** The first operand names a command, so the daemon does not start. */
   | { readonly kind: 'command' }
   | { readonly kind: 'print'; readonly text: string }
-  /** To standard error; exit code 2. */
+  /** A usage error: the caller prints it to standard error and exits with code 2. */
   | { readonly kind: 'usage'; readonly message: string; readonly remedy: string }
-  /** To standard error; exit code 1. */
+  /** A rejected setting: the caller prints it to standard error and exits with code 1. */
   | { readonly kind: 'refused'; readonly message: string; readonly remedy: string }
 
 const seeHelp = 'flanneld --help lists every flag'

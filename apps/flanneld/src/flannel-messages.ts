@@ -2,10 +2,10 @@
 import type { FlannelMessages } from '@cluster/flannel'
 import { renderGoDuration } from '@cluster/go-text'
 
-/** The original's log line at the start of a shutdown. */
+/** The line that upstream flanneld logs at the start of a shutdown. */
 export const originalStoppingMessage = 'shutdownHandler sent cancel signal...'
 
-/** The original's log lines for the events of the service. */
+/** Upstream flanneld's wording of the log lines for the overlay service's events. */
 export const originalMessages = (subnetFile: string): Required<FlannelMessages> => ({
   configFound: ({ backend }) => `Found network config - Backend type: ${backend}`,
   leaseAcquired: ({ subnet, publicIp }) => `Allocated lease (${subnet}) to current node (${publicIp})`,

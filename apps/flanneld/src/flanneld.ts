@@ -57,7 +57,7 @@ const commands: readonly CommandEntry<Context>[] = [
   },
 ]
 
-/** The whole command line. */
+/** The definition of flanneld's command line: its subcommands and global flags. */
 export const commandLine: CommandLine<Context, typeof commandFlags> = {
   program: 'flanneld',
   version,

@@ -14,7 +14,7 @@ export type GlogOptions = {
   readonly write: (line: string) => void
 }
 
-/** Messages of the libraries come as `message key=value`. One message is one line. */
+/** Creates a logger that writes each message as one glog line, with its fields appended as `key=value`. */
 export function createGlog({ verbosity, pid, nowMs, write }: GlogOptions): Logger {
   // glog pads the process ID to seven characters. `file:line` is constant, because we do not track call sites.
   const source = `${String(pid).padStart(7)} flanneld:1]`

@@ -5,6 +5,8 @@ import type { Kernel } from '@cluster/linux-net/state'
 import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig } from './config.ts'
 
-/** Each network needs its own adapter, because an adapter tracks one set of owned objects. */
+/**
+ * Opens the adapter that configures kernel networking. Each overlay needs its own, to track its own devices and routes.
+ */
 export const openMachineKernel = ({ filter }: Pick<FlanneldConfig, 'filter'>): Promise<Kernel> =>
   openKernel({ clock: systemClock, ...(filter === 'auto' ? {} : { filterMode: filter }) })

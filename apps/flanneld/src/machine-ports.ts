@@ -1,4 +1,6 @@
-/** The ports through which commands reach the store and the kernel without a daemon. Their adapters load on demand. */
+/**
+ * The interfaces through which subcommands reach etcd and the kernel when no daemon runs. Implementations load lazily.
+ */
 import type { FindExternal } from '@cluster/flannel'
 import type { EtcdStore } from '@cluster/kv-client'
 import type { Kernel } from '@cluster/linux-net/state'
@@ -11,7 +13,7 @@ export type MachinePorts = {
   readonly findExternal: (config: Pick<FlanneldConfig, 'external'>) => FindExternal
 }
 
-/** The real adapters: this machine and the configured store. */
+/** The production implementations, which use this machine's kernel and the configured etcd. */
 export const machinePorts: MachinePorts = {
   connectStore: async (config) => (await import('./connect-store.ts')).connectStore(config, silentLogger),
   openKernel: async (config) => (await import('./machine-kernel.ts')).openMachineKernel(config),

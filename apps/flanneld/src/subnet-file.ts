@@ -11,7 +11,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { ApiVersionFile } from '@cluster/kv-client'
 import type { NetworkFile } from './config.ts'
 
-/** Implements the `SubnetFile` port for one network. */
+/** Reads, writes and removes one network's subnet file (such as subnet.env) on disk. */
 export const subnetFileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
   read: () => readSubnetFile(subnetFile),
   write: (text) => writeSubnetFile(subnetFile, text),

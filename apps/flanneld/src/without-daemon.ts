@@ -14,7 +14,7 @@ import type { machineFlags } from './flag-table.ts'
 import { readEnvironment } from './flags.ts'
 import { subnetFileOf } from './subnet-file.ts'
 
-/** The options for reading one network directly. */
+/** The options for reading one network's state from etcd and the kernel when no daemon is running. */
 export type NetworkReadOptions = ReadOverlayOptions & { readonly random: Random }
 
 /** A request to the control socket, and the fields that its answer must have. */
@@ -34,7 +34,7 @@ export async function queryDaemonOrStore<Answer>(
   const { io, networks, signal } = context
   try {
     const answer = await queryDaemon(networks, path, signal)
-    // Only the daemon can answer on its socket, so a check of the shape is enough.
+    // The response comes from our own daemon and is trusted, so a shallow schema check is enough.
     if (v.is(shape, answer)) return answer as Answer
     const hint = 'check that the daemon and this command have the same version'
     throw new FlanneldError('flanneld/bad-answer', 'flanneld gave an unexpected answer', { hint })

@@ -27,7 +27,10 @@ type Host = {
   readonly makeFolderFor: (path: string) => Promise<void>
   /** Pipes stdin to a local Unix socket and the socket to stdout, until either ends. */
   readonly forward: (path: string, signal: AbortSignal) => Promise<void>
-  /** Maps machine IDs to supervisor directories. Directories without a readable `machine-id` are skipped. */
+  /**
+   * Maps machine IDs to the state directories of local process supervisors. Skips those without a readable
+   * `machine-id`.
+   */
   readonly processMachines: (folders: readonly string[]) => Promise<ReadonlyMap<string, string>>
   /** The `Description=` of a supervised unit with specifiers expanded; `undefined` if it cannot be read. */
   readonly describeProcess: (folder: string, unit: string) => Promise<string | undefined>

@@ -1,4 +1,4 @@
-/** The frame of every command that talks to fleetd: it opens the client, expands Quadlet files, and prints errors. */
+/** The wrapper of every command that talks to fleetd: it opens the client, expands Quadlet files, and prints errors. */
 import {
   type Command,
   type CommandDeclaration,
@@ -19,7 +19,10 @@ import { printFailure, printHint, printStderr } from './print/messages.ts'
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
-  /** How the command uses the units of Quadlet files among its arguments. If absent, it takes no such files. */
+  /**
+   * Selects which generated units a podman Quadlet file argument expands to. If absent, the command takes no such
+   * files.
+   */
   readonly quadlet?: QuadletUse
   /** Whether the command runs until it is interrupted or the reader of its output goes away. */
   readonly isEndless?: (flags: FlagValues<F>) => boolean

@@ -83,7 +83,7 @@ async function readPath(path = ''): Promise<string | undefined> {
 
 /** Reads the PEM files that the TLS flags name. @throws FleetctlError if one cannot be read */
 export async function readTls(settings: Settings): Promise<ClientTls | undefined> {
-  // Each current flag wins over its old name.
+  // Each TLS flag takes precedence over its deprecated `--etcd-…` alias.
   const caFile = settings.caFile || settings.etcdCafile
   if (caFile === '' && settings.crlFile !== '') throw settingsError('--crl-file needs --ca-file')
   const ca = await readPath(caFile)

@@ -18,6 +18,6 @@ export async function promptLine(io: Io, question: string, signal: AbortSignal):
   }
 }
 
-/** Like `ask`, without echo on a terminal. Without a terminal, no prompt is printed. */
+/** Like `promptLine`, without echo on a terminal. Without a terminal, no prompt is printed. */
 export const promptPassword = (io: Io, question: string, signal: AbortSignal): Promise<string> =>
   process.stdin.isTTY ? readPassword(question, io.stderr, process.stdin) : promptLine(io, '', signal)

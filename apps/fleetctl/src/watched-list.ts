@@ -5,7 +5,7 @@ import { clusterChanges } from '@cluster/fleet-ops'
 import type { FleetContext } from './context.ts'
 
 /**
- * Runs until it is interrupted or the arguments prove invalid. If fleetd is unreachable, shows the error and continues.
+ * Reprints the list on each change, until interrupted or the arguments prove invalid. Survives an unreachable fleetd.
  */
 export async function watchList(
   list: (context: FleetContext) => Promise<number>,

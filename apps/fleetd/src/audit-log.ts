@@ -4,11 +4,13 @@ import { type AuditEntry, isAccessDenied } from '@cluster/fleet'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /**
- * Limit per user, and for all unauthenticated clients together. Without it, denied requests could rotate all other
- * entries out of the log.
+ * Limit on logged denials per user, and for all unauthenticated clients together. Without it, denied requests could
+ * rotate all other entries out of the log.
  */
 const refusalsPerMinuteMax = 60
-/** A rule is truncated, because it may contain a unit name from the request. */
+/**
+ * The reason for an access decision is truncated to this length, because it may contain a unit name from the request.
+ */
 const ruleLengthMax = 300
 
 /** A file of this size is renamed to `NAME.1`, the previous `NAME.1` to `NAME.2`, and so on. The oldest is deleted. */

@@ -53,7 +53,7 @@ export async function composeFleetd(
   const metrics = await createProcessMetrics()
   const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   const wiring = { ...context, log, audit }
-  // Before the store opens: it may wait for members that need the join endpoint to get new certificates.
+  // Start the join endpoint before opening the store, which may wait for members that need new certificates from it.
   const trust = await trustModule?.openTrust(config, id, wiring)
   const isAgent = await hasAgentRole(config)
 

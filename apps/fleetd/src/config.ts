@@ -227,9 +227,9 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
 export const badConfig = (message: string, hint?: string) => new DaemonError('daemon/bad-config', message, { hint })
 
 /**
- * The interval at which the server of an idle watch is probed. The heartbeat already does that three times per TTL, so
- * the probe comes slightly later. The interval is capped, because with a long TTL fleetd would miss unit changes until
- * the next heartbeat.
+ * How often an idle watch checks that its store server is alive. The machine's heartbeat already does that three times
+ * per TTL, so the probe comes slightly later. The interval is capped, because with a long TTL fleetd would miss unit
+ * changes until the next heartbeat.
  */
 export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'>): number =>
   Math.round(Math.min(agentTtl, 5000) / 3) + 500

@@ -5,7 +5,7 @@ import { dirname } from 'node:path'
 import { FleetError, type RecordStore } from '@cluster/fleet'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 
-/** A `RecordStore` in the file `path`. Each write replaces the file atomically. */
+/** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
 export function createRecordFile(path: string): RecordStore {
   return {
     read: () =>

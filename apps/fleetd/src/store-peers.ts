@@ -68,8 +68,8 @@ export async function resolveMembership(
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = identityOf(founding)
   const running = hasLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
-  // A peer that is still bootstrapping already answers. If this member treated it as a running cluster, each would wait
-  // for the other.
+  // A peer answers even while it is still bootstrapping. If this member took it for a running cluster and waited to be
+  // added, each would wait for the other.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
     member: { ...founding, name, publishesPeerUrls: true, joins: isFounder ? undefined : running },

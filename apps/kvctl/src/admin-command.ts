@@ -1,5 +1,5 @@
 /**
- * The frame of the subcommands of `member`, `user`, `role` and `auth`. As in etcdctl, they print a failure as the
+ * The wrapper of the subcommands of `member`, `user`, `role` and `auth`. As in etcdctl, they print a failure as the
  * server's bare message and exit with 1.
  */
 
@@ -16,7 +16,7 @@ type Session = V2Api & { readonly context: Context; readonly deadline: () => { r
 export type AdminDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
   /** Checks the flags before the operands are checked. @throws KvctlError */
   readonly validate?: (flags: FlagValues<F>) => unknown
-  /** The message if the number of operands is not that of the words in `usage`. */
+  /** The error message if the number of operands differs from the number of placeholders in `usage`. */
   readonly operandsMessage?: string
   /** Returns the lines to print. */
   readonly run: (session: Session, args: readonly string[], flags: FlagValues<F>) => Promise<readonly string[]>
@@ -58,7 +58,9 @@ export async function withPlainFailures(
   return failure ?? exit
 }
 
-/** Whether a lookup succeeds. Any refusal counts as "no": the request that follows will report it. */
+/**
+ * Whether a lookup succeeds. Any error response counts as "does not exist": the request that follows will report it.
+ */
 export const resourceExists = (lookup: Promise<unknown>): Promise<boolean> =>
   lookup.then(
     () => true,

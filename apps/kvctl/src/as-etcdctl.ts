@@ -39,9 +39,9 @@ export async function runAsEtcdctl(argv: readonly string[], surroundings: Ports)
 /** The commands of the program, or those of one group. */
 type Level = {
   readonly commands: readonly (CommandEntry<Context> | LoadedCommand<Context>)[]
-  /** The help page of this level. */
+  /** The help page of the program or of this command group. */
   readonly page: string
-  /** The words that lead here: `etcdctl member`. */
+  /** The full name of this command group, for help and errors: `etcdctl member`. */
   readonly path: string
 }
 

@@ -4,7 +4,7 @@ import { type Context, exitCode } from './command.ts'
 import { globalFlags } from './flags.ts'
 import { version } from './version.ts'
 
-/** In the order of the help page. */
+/** The commands, in the order of the help page. */
 const rows: readonly (readonly [name: string, summary: string, load: CommandEntry<Context>['load']])[] = [
   ['backup', 'Copy a data directory', async () => (await import('./commands/backup.ts')).backup],
   [

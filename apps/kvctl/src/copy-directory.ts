@@ -78,7 +78,7 @@ async function copySnapshot(from: string, to: string, at: InspectedSnapshot): Pr
     return true
   } catch (error) {
     await writer.abort().catch(() => undefined)
-    // A newer snapshot has replaced this one.
+    // The running store has deleted this snapshot for a newer one, so the copy must start again.
     if (isClusterError(error, 'wal/snapshot-failed')) return false
     throw error
   }
@@ -100,7 +100,7 @@ function copyEntries(
   try {
     for (const entry of entries) {
       if (entry.index <= afterIndex) continue
-      // The store has recycled this segment, so it now holds other entries than at the inspection.
+      // The running store has recycled this WAL segment, so it holds other entries than when the directory was listed.
       if (entry.index !== copied + 1) return false
       copied = entry.index
       batch.push(entry)

@@ -12,7 +12,7 @@ export const kvctlCommand = <F extends Flags = Record<never, never>>(
       try {
         return await declaration.run(context, invocation)
       } catch (error) {
-        // An expired deadline also aborts a request, but is not an interruption.
+        // `--total-timeout` also aborts a request, but must not be reported as an interrupt by the user.
         const isInterrupted = context.signal.aborted || (error instanceof Error && error.name === 'AbortError')
         if (isInterrupted) return exitCode.interrupted
         return (await import('./failure.ts')).printFailure(context, error)

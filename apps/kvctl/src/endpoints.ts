@@ -6,7 +6,10 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import { defaultEndpoints, type GlobalFlags } from './flags.ts'
 
-/** In order of precedence; within a row, the flag wins. So ETCDCTL_ENDPOINTS wins over the flag `--peers`. */
+/**
+ * The sources of endpoints by precedence; within a row, the flag wins. So ETCDCTL_ENDPOINTS wins over the flag
+ * `--peers`.
+ */
 const rows = [
   ['endpoints', 'ETCDCTL_ENDPOINTS'],
   ['endpoint', 'ETCDCTL_ENDPOINT'],

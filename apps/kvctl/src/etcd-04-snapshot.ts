@@ -25,7 +25,7 @@ export function keysOfSnapshot(text: string, hidden: readonly string[]): Result<
   return ok(keys)
 }
 
-/** @returns the path of the first damaged node, if there is one */
+/** Collects the keys below a snapshot node. @returns the path of the first damaged node, if there is one */
 function collect({ Children, Value, expiresMs }: EtcdNode, key: string, keys: ImportedKey[]): string | undefined {
   if (!Children) keys.push({ key, value: Value, expiresMs })
   for (const name of Object.keys(Children ?? {}).sort()) {

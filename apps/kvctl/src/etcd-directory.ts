@@ -20,7 +20,10 @@ import { bytesField, numberField, readMessage } from './protobuf.ts'
 /** The tree, with the index and term of the last applied entry. */
 export type EtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
 
-/** @throws KvctlError if the path is not an etcd data directory, or is damaged */
+/**
+ * Rebuilds the v2 tree from etcd's snapshot and WAL. @throws KvctlError if the path is no etcd data directory, or is
+ * damaged
+ */
 export function readEtcdDirectory(directory: string): EtcdStore {
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const entries = readLog(join(directory, 'member/wal'), snapshot.index)
@@ -112,7 +115,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       const [type, data] = [numberField(record, 1), bytesField(record, 3)]
       const expected = type === recordType.checksum ? checksum : crc32c(checksum, data)
       const found = record === undefined ? -1 : numberField(record, 2)
-      // The oldest remaining file continues the checksum of a file that was purged.
+      // The CRC runs across WAL files, so the oldest remaining file starts from the CRC of a file that was purged.
       const isFirst = type === recordType.checksum && checksum === 0
       if (found !== expected && !isFirst) {
         // A torn write was never acknowledged. It is harmless only at the end of the last file.
@@ -121,7 +124,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       }
       checksum = found
       if (type === recordType.entry) put(entries, data, afterIndex)
-      // The top byte holds the record's padding. etcd 2.x does not pad.
+      // The top byte of a WAL record's length field holds the size of its padding. etcd 2.x does not pad.
       const top = bytes[at + 7] ?? 0
       at = end + (top >= 0x80 ? top & 7 : 0)
     }

@@ -14,11 +14,11 @@ const nodeSchema = v.object({
 
 export type EtcdNode = v.InferOutput<typeof nodeSchema> & { readonly expiresMs: number | undefined }
 
-/** @returns `undefined` if the value is not a node */
+/** Parses one node of the v2 tree from a snapshot's JSON. @returns `undefined` if the value is not a node */
 export function parseEtcdNode(json: unknown): EtcdNode | undefined {
   const { success, output } = v.safeParse(nodeSchema, json)
   if (!success) return undefined
-  // Go's zero time, in the year 1, means never.
+  // An `ExpireTime` of Go's zero time, in the year 1, means that the key never expires.
   const expiresMs = output.ExpireTime.startsWith('0001-') ? Number.NaN : Date.parse(output.ExpireTime)
   return { ...output, expiresMs: Number.isNaN(expiresMs) ? undefined : expiresMs }
 }

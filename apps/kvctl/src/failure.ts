@@ -36,7 +36,7 @@ export const badArgument = (message: string): KvctlError => new KvctlError('kvct
 export const kvctlError = (message: string, hint?: string): KvctlError =>
   new KvctlError('kvctl/failed', message, { hint })
 
-/** The server's refusal of a request; `undefined` for any other error. */
+/** The server's error response, if `error` is one; `undefined` for any other error. */
 export const refusalOf = (error: unknown) =>
   isV2ApiError(error) && error.failure.kind === 'refused' ? error.failure.refusal : undefined
 

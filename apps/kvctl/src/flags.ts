@@ -37,7 +37,7 @@ const goDurationFlag = (options: FlagOptions<number>): Flag<number> =>
 /** Used if neither a flag nor a variable names an endpoint. */
 export const defaultEndpoints = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
-/** etcdctl accepts these only before the command; kvctl accepts them anywhere. */
+/** The global flags. etcdctl accepts them only before the command; kvctl accepts them anywhere. */
 export const globalFlags = {
   debug: booleanFlag({ help: 'Print every request as a curl command' }),
   noSync: booleanFlag({ help: 'Use only the given endpoints' }),

@@ -1,4 +1,4 @@
-/** The frame of the commands that send one request about one key. */
+/** The wrapper of the commands that send one request about one key, such as `get`, `set` and `rm`. */
 import type { CommandDeclaration, Flags, FlagValues } from '@cluster/cli'
 import type { V2Api, V2Event } from '@cluster/kv-client'
 import type { Context } from './command.ts'

@@ -31,7 +31,7 @@ export async function withApi(context: Context, use: (api: V2Api) => Promise<unk
 /** `--timeout` in whole milliseconds, at least 1. */
 export const requestTimeoutOf = ({ globals }: Context): number => Math.max(1, Math.ceil(globals.timeout))
 
-/** Creates a client that keeps the configured endpoints. */
+/** Creates a v2 API client for the configured endpoints, without syncing them with the member list. */
 export async function openApi(context: Context): Promise<V2Api> {
   const { globals, random } = context
   return createV2Api({
@@ -96,7 +96,7 @@ export type Credentials = { readonly username?: string; readonly password?: stri
 
 /** Returns the credentials, and prompts for the password if only a user name is given. */
 export async function readCredentials({ globals, io, readPassword }: Context): Promise<Credentials> {
-  // The variable exists because every user of the machine can read a command line.
+  // Credentials can also come from the environment, because every user of the machine can read a command line.
   const word = globals.username || (io.env['ETCDCTL_USERNAME'] ?? '')
   if (word === '') return {}
   return await splitCredentials(word, () => readPassword('Password: '))

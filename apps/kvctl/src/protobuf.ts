@@ -30,11 +30,11 @@ export function readMessage(bytes: Uint8Array): ProtoMessage | undefined {
   return fields
 }
 
-/** A whole number; absent is 0. Beyond 2^53 it is not exact. */
+/** Reads a varint field as a number; 0 if the field is absent. Beyond 2^53 it is not exact. */
 export const numberField = (message: ProtoMessage | undefined, field: number): number =>
   Number(bigintField(message, field))
 
-/** A whole number of up to 64 bits; absent is 0. */
+/** Reads a varint field of up to 64 bits; 0 if the field is absent. */
 export function bigintField(message: ProtoMessage | undefined, field: number): bigint {
   const value = message?.get(field)
   return typeof value === 'bigint' ? value : 0n

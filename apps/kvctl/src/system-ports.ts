@@ -31,7 +31,7 @@ export async function startProgram(argv: readonly string[], added: Record<string
   }
 }
 
-/** Go's exec.LookPath. */
+/** Finds an executable in PATH, as Go's exec.LookPath does. */
 function lookUp(name: string): Result<string, string> {
   if (name.includes('/')) {
     const why = whyNotRunnable(name)

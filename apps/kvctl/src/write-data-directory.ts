@@ -7,7 +7,7 @@ import { openLog, openSnapshots } from '@cluster/wal'
 import { closeLogAfter, createDataDirectory, randomIdentity } from './create-data-directory.ts'
 import type { EtcdStore } from './etcd-directory.ts'
 
-/** @throws KvctlError as `createDataDirectory` */
+/** Writes the imported etcd tree as a new kvd data directory. @throws KvctlError as `createDataDirectory` */
 export async function writeDataDirectory(to: string, { store, index, term }: EtcdStore, nowMs: number): Promise<void> {
   for (const name of store.childrenOf('/0') ?? []) {
     const path = `/0/${name}`

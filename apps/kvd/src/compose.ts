@@ -35,7 +35,7 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdPorts): Pro
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
   const hasHttps = config.listenClientUrls.some((url) => url.startsWith('https:'))
-  // As in etcd, files that no listener uses are not read.
+  // As in etcd, the TLS files are read only if a listener uses HTTPS.
   const tls = hasHttps ? await readTls(clientFiles) : undefined
   const peerTls = await readPeerTls(peerFiles)
   if (hasHttps) {

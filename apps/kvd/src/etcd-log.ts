@@ -19,7 +19,7 @@ export type EtcdLogger = Logger & {
 /** Critical, error, warning, notice, info, debug. */
 export type EtcdLevel = 'C' | 'E' | 'W' | 'N' | 'I' | 'D'
 
-/** Messages of the libraries come as `kvd: message key=value`. */
+/** Creates a logger in etcd's format. It writes the libraries' messages as `kvd: message key=value`. */
 export function createEtcdLog({ isDebug, nowMs, write }: EtcdLogOptions): EtcdLogger {
   let debugs = isDebug
   const say = (level: EtcdLevel, text: string): void => {

@@ -95,7 +95,7 @@ const unsafe = {
   resetRootPasswordFile: textFlag('', 'give the user root the password in this file; use it for one start only'),
 }
 
-/** In the order of the help text. */
+/** The flags by section, in the order in which `--help` lists them. */
 export const flagGroups = { member, clustering, proxy, security, 'logging and profiling': logging, unsafe }
 
 export const flags = { ...member, ...clustering, ...proxy, ...security, ...logging, ...unsafe }

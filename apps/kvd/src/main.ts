@@ -112,7 +112,7 @@ async function main(): Promise<void> {
 function endIfRemoved(error: unknown, log: KvdLog): void {
   if (!isClusterError(error, 'kv-server/removed')) throw error
   log.say('E', 'etcdserver: the member has been permanently removed from the cluster')
-  // etcd always advises deleting the data. The hint does so only if the removal is in this member's own log.
+  // etcd always tells a removed member to delete its data. kvd does so only if its own log has the removal.
   log.say('I', `etcdserver: ${error.hint}`)
 }
 
@@ -192,8 +192,8 @@ function announce(config: KvdConfig, { replica, restoredIndex }: Server, log: Kv
   const { memberId, clusterId, leaderId = memberId } = status
   log.say('I', `etcdserver: starting member ${memberId} in cluster ${clusterId}`)
   log.say('I', `raft.node: ${memberId} elected leader ${leaderId} at term ${term}`)
-  // etcd logs the first line when it applies the version from its log, also at a restart, and the second one when a
-  // snapshot has it. A joined kvd has a snapshot from the start, where etcd has none before --snapshot-count entries.
+  // etcd logs one cluster-version line when it replays the version from its log, and another when a snapshot has it.
+  // A kvd that joined has a snapshot from the start, whereas etcd has none before --snapshot-count entries.
   if (restoredIndex < config.snapshotCount) log.say('N', 'etcdserver: set the initial cluster version to 2.3')
   else log.say('I', 'etcdserver: set the cluster version to 2.3 from store')
   const urls = config.advertiseClientUrls.join(' ')

@@ -14,8 +14,9 @@ const quotaBytes = 64 * 2 ** 20
  */
 const keyBytes = 1024
 /**
- * The part of a request above this size is charged every time, because the Raft log keeps thousands of requests, even
- * those that change nothing.
+ * The bytes of a request above this size are charged to the quota on every request, because the Raft log keeps
+ * thousands
+ * of requests, even those that change nothing.
  */
 const requestBytes = 32 * 1024
 /** How often usage is recounted, which releases the quota of deleted and expired keys. */
@@ -47,7 +48,7 @@ export function createAgentQuota(): AgentQuota {
     const { key, replaces = '' } = request
     const before = account.keys.get(key)?.bytes
     const bytes = request.kind === 'put' ? keyBytes + key.length + request.value.length : 0
-    // The first write of a response to a log request is free, because another client asked for it.
+    // An agent's first write of a reply to a request for unit logs is not charged, because another client asked for it.
     const isAnswer = before === undefined && replaces === '' && key.startsWith(`${fleet}-answers/`)
     const cost = isAnswer ? 0 : Math.max(0, bytes - (before ?? 0), bytes + replaces.length - requestBytes)
     if (cost > 0 && account.usedBytes + cost > quotaBytes)
@@ -62,7 +63,7 @@ function recount(account: Account, valueAt: AgentFacts['valueAt'], nowMs: number
   account.usedBytes = 0
   account.countedMs = nowMs
   for (const [key, { bytes, atMs }] of account.keys) {
-    // Recent writes count even if the key is missing, because they may not be applied yet.
+    // A recently written key counts toward the quota even if it is missing, because the write may not be applied yet.
     if (valueAt(key) !== undefined || nowMs - atMs < 60_000) account.usedBytes += bytes
     else account.keys.delete(key)
   }

@@ -5,8 +5,8 @@ import { type DuplicatePattern, grant, isSameList, type Permissions, revoke } fr
 export type Role = RoleChange & { readonly name: string; readonly permissions: Permissions }
 
 /**
- * An update of a role. A stored role has these fields only if it was created with empty ones: etcd stores them as sent,
- * and drops them at the first update.
+ * The permissions to grant to a role and to revoke from it. A stored role has these fields only if it was created with
+ * empty ones: etcd stores them as sent, and drops them at the first update.
  */
 export type RoleChange = { readonly grant?: Permissions; readonly revoke?: Permissions }
 

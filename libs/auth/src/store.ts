@@ -45,7 +45,10 @@ export type AgentFacts = {
   readonly isOwnLease: (value: string) => boolean
 }
 
-/** A condition on a write. `name` is the path segment that matched `*`. */
+/**
+ * A condition that an agent's write must meet. `name` is the key segment that matched the `*` in the permission's
+ * pattern.
+ */
 type Condition<Request> = (request: Request, facts: AgentFacts, name: string) => boolean
 
 export type AgentRight = {
@@ -60,12 +63,14 @@ export type AgentRight = {
   readonly only?: string
 }
 
-/** In bytes. Large enough for the longest response to a log request. */
+/**
+ * Size limit in bytes of a value that an agent writes. Large enough for the longest reply to a request for unit logs.
+ */
 const valueLengthMax = 1024 * 1024
-/** Also applies to reads, because a read with `quorum=true` is written to the Raft log. */
+/** Length limit of a key. It also applies to reads, because a read with `quorum=true` is written to the Raft log. */
 const keyLengthMax = 1024
 
-/** The rights of an agent beside fleet's registry. `agentRights` of `@cluster/fleet` includes them. */
+/** An agent's permissions on keys outside fleet's registry. `agentRights` of `@cluster/fleet` includes them. */
 export const agentRightsOutsideFleet: readonly AgentRight[] = [
   { key: 'OVERLAY/**', read: true },
   {

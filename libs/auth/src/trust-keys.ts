@@ -1,6 +1,6 @@
 /**
- * The keys below `prefix` through which the cluster's CA and the machines communicate. `@cluster/trust` reads and writes
- * them, and the rights of agents name them. All machines watch `updates`; only the CA needs `reports`.
+ * The store keys below `prefix` through which the cluster's CA and the machines communicate. `@cluster/trust` reads and
+ * writes them, and agents' permissions refer to them. All machines watch `updates`; only the CA needs `reports`.
  */
 export const trustKeysOf = (prefix: string) => ({
   updates: `${prefix}/news`,
@@ -9,6 +9,6 @@ export const trustKeysOf = (prefix: string) => ({
   /** A renewed certificate, which its machine deletes after installing it. */
   certificate: (machine: string): string => `${prefix}/news/certificate-${machine}`,
   reports: `${prefix}/machines`,
-  /** The certificates that a machine uses and trusts. */
+  /** The key in which a machine reports the certificate that it uses and the CAs that it trusts. */
   report: (machine: string): string => `${prefix}/machines/${machine}`,
 })

@@ -21,7 +21,7 @@ export type Invocation<F extends Flags = Record<never, never>> = {
 export type Example = {
   /** The whole command line, including the program's name. */
   readonly line: string
-  /** Its effect, in a few words. */
+  /** What the example command does, in a few words. */
   readonly about: string
 }
 
@@ -34,7 +34,7 @@ export type CommandSummary = {
   readonly section?: string | undefined
   /** The command runs, but is neither listed nor suggested. */
   readonly hidden?: boolean | undefined
-  /** Names that other programs use for this command. They are not run; the error suggests this command. */
+  /** Names that other programs use for this command. Typing one is an error that suggests this command. */
   readonly suggestFor?: readonly string[] | undefined
 }
 
@@ -91,13 +91,13 @@ export type CommandLine<Context, Globals extends Flags = Flags> = {
   readonly version: string
   /** One sentence about the program. */
   readonly summary: string
-  /** The most common uses. */
+  /** Example command lines for the most common uses, shown on the help page. */
   readonly examples: readonly Example[]
   /** Global flags, allowed before and after the command. */
   readonly flags: Globals
   /** If set, each global flag is also a variable with this prefix. The flag wins; an empty variable counts as unset. */
   readonly environmentPrefix?: string | undefined
-  /** Default: `gnuSyntax` with abbreviations. */
+  /** The rules for parsing flags and command names. Default: `gnuSyntax`, with abbreviated command names allowed. */
   readonly dialect?: Dialect | undefined
   /** Exit code for usage errors. Default: 2. */
   readonly usageExitCode?: number | undefined

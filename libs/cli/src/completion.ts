@@ -19,7 +19,7 @@ export async function renderCompletion<Context>(line: CommandLine<Context>, shel
 
 type Named = { readonly name: string; readonly summary: string }
 
-/** The candidates after one command. A subcommand's `name` includes its group: `cluster join`. */
+/** The words that the shell offers after one command. A subcommand's `name` includes its group: `cluster join`. */
 type CommandCompletion = Named & {
   readonly isGroup: boolean
   readonly flags: readonly Named[]

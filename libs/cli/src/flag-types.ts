@@ -15,7 +15,7 @@ export type FlagOptions<T> = Pick<Flag, 'help' | 'short' | 'hidden'> & {
   readonly warnings?: Flag['warnings']
 }
 
-/** How the values of one type are parsed and shown. */
+/** How the flag values of one type are parsed, and shown in help. */
 export type FlagType<T> = Pick<Flag<T>, 'placeholder' | 'parse' | 'choices'> &
   Partial<Pick<Flag, 'isSwitch' | 'isSecret' | 'repeats'>> & { readonly render: (value: T) => string }
 

@@ -50,7 +50,9 @@ export type ParsedFlags<F extends Flags> = {
 /** A value that was set explicitly, with its source. */
 export type FlagSetting = { readonly value: unknown; readonly source: FlagSource }
 
-/** Completes the explicit settings, keyed like `flags`, with the defaults of all other flags. */
+/**
+ * Returns the value and source of every flag: the explicit one from `settings` if there is one, otherwise the default.
+ */
 export function withDefaults<F extends Flags>(flags: F, settings: ReadonlyMap<string, FlagSetting>): ParsedFlags<F> {
   return {
     values: mapFlags<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),

@@ -10,7 +10,7 @@ import {
 import { type Flag, type Flags, flagName } from './flags.ts'
 
 type HelpPage = {
-  /** One sentence. */
+  /** The help page's first line: one sentence about the program or command. */
   readonly summary: string
   readonly examples: readonly Example[]
   /** Paragraphs between the examples and the lists. */

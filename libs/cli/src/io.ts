@@ -32,7 +32,7 @@ export type Io = {
   readonly watchReader: () => Promise<ReaderWatch>
 }
 
-/** The part of a Node.js output stream that a sink needs. */
+/** The part of a Node.js output stream, such as `process.stdout`, that this file uses. */
 export type OutputStream = {
   readonly write: (text: string) => unknown
   readonly on: (event: 'error', listener: (error: Error) => void) => unknown
@@ -41,7 +41,7 @@ export type OutputStream = {
   readonly fd?: number | undefined
 }
 
-/** The part of `process` that becomes an `Io`. */
+/** The part of Node's `process` that commands use: the standard streams and the environment. */
 export type ProcessLike = {
   readonly stdin: AsyncIterable<Uint8Array | string>
   readonly stdout: OutputStream

@@ -159,7 +159,7 @@ function subcommandOf<Context>(
 const defaultSubcommandOf = <Context>(group: CommandSummary & CommandGroup<Context>) =>
   subcommandOf(group, group.defaultSubcommand)
 
-/** The variables of the global flags that were not given on the command line. */
+/** Reads the environment variables of the global flags that were not given on the command line. */
 function fromEnvironment(
   { flags, environmentPrefix }: Pick<CommandLine<never>, 'flags' | 'environmentPrefix'>,
   occurrences: readonly FlagOccurrence[],

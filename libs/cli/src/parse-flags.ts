@@ -25,7 +25,7 @@ export type FlagError =
   | { readonly kind: 'no-value'; readonly flag: string }
   | {
       readonly kind: 'bad-value'
-      /** The flag with its dashes, or the environment variable. */
+      /** Where the invalid value was given: the flag with its dashes, or the name of the environment variable. */
       readonly place: string
       readonly text: string
       readonly reason: string

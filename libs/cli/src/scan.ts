@@ -17,9 +17,9 @@ export const goSyntax: FlagSyntax = { interspersed: false, bundling: false, nega
 /** GNU-style syntax that also accepts Go's `-no-legend`, as every fleetctl up to 0.11 did. */
 export const gnuSyntax: FlagSyntax = { interspersed: true, bundling: true, negativeOperands: false }
 
-/** One step of a scan. `name` is a flag as it was spelled, without dashes; `typed` includes the dashes. */
+/** One token of a command line. `name` is a flag as it was spelled, without dashes; `typed` includes the dashes. */
 export type ArgumentToken =
-  /** A switch without a value has the text `true`. */
+  /** A flag with its value. A boolean flag that was given without a value has the text `true`. */
   | { readonly kind: 'flag'; readonly name: string; readonly text: string }
   | { readonly kind: 'unknown' | 'no-value'; readonly name: string; readonly typed: string }
   /** An argument that starts with a dash but cannot be a flag: `---x`, `-=x`. */

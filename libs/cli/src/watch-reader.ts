@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process'
 import { fstatSync } from 'node:fs'
 
-/** Dispose of the watch when the command has finished writing. */
+/** `gone` fires when the pipe's reader has closed it. Dispose of the watch when the command has finished writing. */
 export type ReaderWatch = Disposable & { readonly gone: AbortSignal }
 
 export type WatchedPipe = {

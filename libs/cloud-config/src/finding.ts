@@ -8,7 +8,7 @@ export type FindingKind =
   | 'header'
   | 'yaml'
   | 'too-large'
-  /** The document is a list or a text: it sets nothing. */
+  /** The YAML document is a list or a scalar instead of a mapping, so it sets nothing. */
   | 'no-keys'
   | 'unreadable-key'
   | 'unknown-key'

@@ -32,7 +32,7 @@ export function readConfig(root: YamlMap, report: FindingReporter): ParsedConfig
   const reader = new Reader(report)
   const config: Section = {}
   reader.readSection(documentFields, root, config)
-  // The only cast: the reader follows the fields that the type is made of.
+  // The cast is safe: the value was built from the same schema that `CloudConfig` is derived from.
   return { config: config as CloudConfig, places: reader }
 }
 

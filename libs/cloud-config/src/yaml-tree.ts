@@ -133,7 +133,7 @@ function buildTree(
 ): Result<YamlNode | undefined, readonly YamlError[]> {
   const anchors = new Map<string, unknown>()
   const cache = new Map<unknown, YamlNode>()
-  /** Nodes whose content is being built. */
+  /** The YAML nodes that are still being converted. An alias to one of them is a cycle. */
   const open = new Set<unknown>()
   const faults: YamlError[] = []
   let mergedEntries = 0

@@ -15,7 +15,7 @@ export type ConfigDeclaration<Options extends Flags = Flags> = {
   readonly version: string
   /** One sentence: what the program does. */
   readonly summary: string
-  /** Such as `FLEET_`. */
+  /** The prefix of the options' environment variables, such as `FLEET_`. */
   readonly environmentPrefix: string
   /** The file that is read, if it exists, when `--config` is not given. */
   readonly defaultFile: string

@@ -4,9 +4,9 @@
  */
 
 export type ConfigEntry = {
-  /** Lower case. */
+  /** The option's name, in lower case. */
   readonly key: string
-  /** Without its quotes; undefined for a bare `key`. */
+  /** The value without its quotes; undefined for a line that has only a key. */
   readonly value: string | undefined
   /** Line of the key, from 1. */
   readonly line: number

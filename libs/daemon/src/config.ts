@@ -58,7 +58,10 @@ export async function readConfig<Options extends Flags>(
 
   const given = new Map<string, FlagSetting>()
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
-  /** Finds the layer with the highest precedence that sets an option. `text` is absent for a bare key in the file. */
+  /**
+   * Finds the source that sets an option: flag, else environment, else file. `text` is absent for a bare key in the
+   * file.
+   */
   const choose = (key: string): { readonly source: FlagSource; readonly text: string | undefined } | undefined => {
     if (flags.values.has(key)) return { source: { kind: 'flag', flag: keyToFlag(key) }, text: flags.values.get(key) }
     const variable = environmentPrefix + key.toUpperCase()
@@ -91,7 +94,7 @@ export async function readConfig<Options extends Flags>(
   for (const variable of Object.keys(environment)) {
     if (!variable.startsWith(environmentPrefix)) continue
     const key = variable.slice(environmentPrefix.length).toLowerCase()
-    // Other programs share the prefix, so warn only about variables that look like a typo.
+    // Other programs use the same variable prefix, so warn only about variables that look like a mistyped option.
     const meant = keys.has(key) ? undefined : nearestWord(key, keys.keys())
     if (meant !== undefined) {
       const known = environmentPrefix + meant.toUpperCase()

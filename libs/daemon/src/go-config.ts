@@ -24,7 +24,7 @@ import { withoutCredentials } from './printable.ts'
 
 export type GoConfigDeclaration<Options extends Flags> = {
   readonly options: Options
-  /** Such as `ETCD_`. */
+  /** The prefix of the flags' environment variables, such as `ETCD_`. */
   readonly environmentPrefix: string
   /** Flags of other releases that are accepted and ignored, by name. */
   readonly ignored: ReadonlyMap<string, Flag>
@@ -44,7 +44,7 @@ export type GoConfigNotice =
         | 'unknown-variable'
       readonly variable: string
       readonly text: string
-      /** The variable's name as a flag. */
+      /** The name of the flag that corresponds to the environment variable. */
       readonly flag: string
       /** The variable that was probably meant. */
       readonly suggestion?: string | undefined
@@ -122,7 +122,7 @@ export function readGoConfig<Options extends Flags>(
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
     const found = known.get(flag)
-    // Notices are logged, and an unknown variable may hold a secret: another program's, or one under a mistyped name.
+    // Hide the value of an unknown variable whose name suggests a secret, because these notices are logged.
     const shown =
       found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
     const remark = (kind: Exclude<GoConfigNotice['kind'], 'ignored-flag'>, suggestion?: string): void =>

@@ -1,5 +1,5 @@
 /**
- * The frame of a daemon, which libraries do not need to know: configuration, logs, metrics, signals and systemd
+ * The process-level parts of a daemon, which libraries do not need: configuration, logs, metrics, signals and systemd
  * readiness.
  *
  * A daemon's `main.ts` reads its configuration with `readConfig`, creates a logger, and calls `runDaemon`.

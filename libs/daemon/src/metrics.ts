@@ -1,7 +1,7 @@
 /** Implements the Meter port with prom-client, which is loaded only by programs that collect metrics. */
 import { assert, type Counter, type Gauge, type Histogram, type Meter } from '@cluster/prelude'
 
-/** A meter, and the means to answer a Prometheus scrape. */
+/** A registry of metrics, which can render them for a Prometheus scrape. */
 export type Metrics = {
   readonly meter: Meter
   /** Renders all metrics in Prometheus' text format. */

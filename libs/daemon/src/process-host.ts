@@ -1,4 +1,4 @@
-/** The port to a daemon's process: signals in, error text and exit codes out. */
+/** The interface between a daemon and its OS process: it receives signals, prints errors and sets the exit code. */
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -20,7 +20,7 @@ export type ProcessHost = {
   readonly finish: (code: number) => void
 }
 
-/** The host for the real Node process. */
+/** The `ProcessHost` that uses the signals, stderr and exit code of the real Node process. */
 export const nodeHost: ProcessHost = {
   listen: ({ terminate, reload, uncaught }) => {
     // Every request in flight listens to the one stop signal, and there are hundreds when the store is slow. Node's

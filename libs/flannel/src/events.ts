@@ -31,8 +31,8 @@ const errorFields = (error: unknown) => ({
 })
 
 /**
- * Log limit, for each kind and ten minutes, for reactions to changes in the store. It allows for manual setup, and
- * bounds what a hostile writer can cause.
+ * The most log lines of each kind in ten minutes for events that writes to the store cause. It is enough for a manual
+ * setup, and keeps a hostile etcd client from flooding the log.
  */
 const changesLoggedMax = 20
 
@@ -102,7 +102,10 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
       metrics.junk.add(labels)
       limiter.add(`junk ${fault}`, (all) => log.warn('ignoring a key that is not a valid lease', all), fields)
     },
-    /** The store lost leases that their machines may still hold. */
+    /**
+     * Logs that subnet leases vanished from the store (it was wiped or restored) while their machines may still be
+     * running.
+     */
     leasesLost: (fields: LogFields) =>
       limited('warn', 'leases are missing in the store; giving their machines time to write them again', fields),
     peerRefused: (cause: string, fields: SubnetFields) =>

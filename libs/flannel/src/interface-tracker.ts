@@ -11,7 +11,7 @@ export type InterfaceTracker = {
   readonly external: () => ExternalInterface
   /** Compares the interface with the observed kernel state, and schedules a new search if they differ. */
   readonly look: (state: NetworkState) => void
-  /** Runs the scheduled searches until the signal aborts. */
+  /** Looks up the external interface again whenever `look` has detected a change, until the signal aborts. */
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 

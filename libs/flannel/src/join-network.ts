@@ -30,11 +30,11 @@ export type JoinResult = {
 const freshMs = 1000
 
 /**
- * Waits for configuration and link, and prepares the machine.
+ * Waits for the network configuration and the external interface, then prepares the machine to request a subnet.
  *
- * @returns `undefined` on the signal
- * @throws FlannelError `flannel/unusable-backend`, `flannel/network-overlaps`, and what `awaitExternalInterface` and `prepareDevice`
- *   throw
+ * @returns `undefined` on abort
+ * @throws FlannelError `flannel/unusable-backend`, `flannel/network-overlaps`, and the errors of
+ *   `awaitExternalInterface` and `prepareVxlanDevice`
  */
 export async function joinNetwork(
   context: NetworkContext,

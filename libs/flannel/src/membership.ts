@@ -11,7 +11,7 @@ import type { NetworkView } from './leases/network-view.ts'
 import type { FlannelPorts } from './options.ts'
 import type { Settings } from './settings.ts'
 
-/** The ports and settings that all parts of one network's service share. */
+/** The dependencies (store, kernel, clock) and settings that all parts of one network's service share. */
 export type NetworkContext = Omit<FlannelPorts, 'config'> & {
   readonly settings: Settings
   readonly keyspace: Keyspace

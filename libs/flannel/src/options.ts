@@ -57,10 +57,10 @@ export type FlannelOptions = {
   readonly storeApi?: () => 'v2' | 'v3'
   readonly messages?: FlannelMessages | undefined
   readonly config?: FlannelConfig
-  /** Default: the system's clock and random source. */
+  /** The time source. By default, `clock` and `random` are those of the system. */
   readonly clock?: Clock | undefined
   readonly random?: Random | undefined
-  /** Default for log and meter: silent. */
+  /** By default, log lines (`log`) and metrics (`meter`) are discarded. */
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
 }

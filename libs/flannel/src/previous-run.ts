@@ -46,7 +46,7 @@ export async function shouldAdoptRoutes(start: Start, state: NetworkState, signa
     for (const one of networks) if ((await kernel.filter.observe(one, signal)).lines.length > 0) return false
     return true
   } catch {
-    // If the rules cannot be read, be safe and adopt nothing.
+    // If the firewall rules cannot be read, be safe and do not take over any existing routes.
     return false
   }
 }

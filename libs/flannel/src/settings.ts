@@ -16,7 +16,7 @@ const defaults: Settings = {
   checkSources: true,
 }
 
-/** @throws FlannelError `flannel/bad-option` */
+/** Validates the options and fills in their defaults. @throws FlannelError `flannel/bad-option` */
 export function withDefaults(config: FlannelConfig = {}): Settings {
   const settings = { ...defaults, ...config }
   const margin = settings.renewMarginMinutes

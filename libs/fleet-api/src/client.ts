@@ -80,9 +80,11 @@ export type FleetClient = Omit<RouteMethods, keyof CustomMethods> &
   }
 
 export type FleetClientOptions = {
-  /** Called with each warning that comes with a list, such as that the brake holds. Repeats with every list. */
+  /**
+   * Called with each `Warning` header of a list response, such as that rescheduling is paused. Repeats with every list.
+   */
   readonly onWarning?: ((text: string) => void) | undefined
-  /** Times the pause before `watch` reconnects. Default: real time. */
+  /** The clock for the pause before `watch` reconnects. Default: real time. */
   readonly clock?: Pick<Clock, 'sleep'> | undefined
 }
 
@@ -143,6 +145,6 @@ function routeMethods({ call }: RouteCaller): RouteMethods {
       return call(route, { name, input, signal: args[0] as AbortSignal | undefined })
     }
   const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
-  // `methodOf` does at run time what `RouteMethods` does with the types.
+  // The cast is safe: `methodOf` builds for each route the method that the type `RouteMethods` describes.
   return Object.fromEntries(methods) as RouteMethods
 }

@@ -3,7 +3,9 @@ import type { Handler, HttpBody } from '@cluster/http'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarnings } from './warning.ts'
 
-/** The handler sees each request as one from the unix socket, so it grants every right. */
+/**
+ * Creates a transport that calls the handler directly. Requests count as coming from the unix socket, with full access.
+ */
 export const handlerTransport =
   (handler: Handler): FleetTransport =>
   async ({ method, path, headers: given = {}, body = '', isStream = false, signal = new AbortController().signal }) => {

@@ -18,7 +18,7 @@ const components = {
 
 const config: ConversionConfig = {
   target: 'draft-2020-12',
-  // The wire form is the input of each schema. Checks that JSON Schema cannot express are left out.
+  // Describe each schema's input, which is the JSON on the wire. Checks that JSON Schema cannot express are left out.
   typeMode: 'input',
   errorMode: 'ignore',
   overrideRef: ({ referenceId }) => `#/components/schemas/${referenceId}`,
@@ -26,7 +26,7 @@ const config: ConversionConfig = {
     valibotSchema.type === 'object' ? { ...jsonSchema, additionalProperties: false } : undefined,
 }
 
-/** The document for a daemon of this version. */
+/** Builds the OpenAPI document of the fleet API, for a daemon of this version. */
 export async function openApiDocument(version: string): Promise<JsonValue> {
   const { toJsonSchema, toJsonSchemaDefs } = await import('@valibot/to-json-schema')
   const convert = (schema: Schema): JsonSchema => {

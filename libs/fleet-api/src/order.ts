@@ -1,9 +1,13 @@
-/** Apart from `schema.ts`, so that a caller does not bundle and build all schemas for one comparison. */
+/**
+ * Checks whether an agent has accepted a one-time start, stop or restart. Separate from `schema.ts` to keep bundles
+ * small.
+ */
 import type { UnitReport } from './schema.ts'
 
 /**
- * Whether the agent has taken this order or a later one. The IDs of a unit's orders ascend as strings, so a caller does
- * not wait for an order that was superseded.
+ * Whether the agent has accepted this order (a one-time start, stop or restart) or a later one. A unit's order IDs
+ * ascend
+ * as strings, so a caller does not wait for an order that was superseded.
  */
 export const hasTakenOrder = (report: UnitReport | undefined, orderId: string): boolean =>
   report?.order !== undefined && report.order >= orderId

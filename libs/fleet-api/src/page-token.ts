@@ -7,7 +7,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 export type PageToken = {
   /** Entries on a page, 0 to 65,535. */
   readonly limit: number
-  /** Counts from 1, up to 65,535. */
+  /** The page number, from 1 to 65,535. */
   readonly page: number
 }
 

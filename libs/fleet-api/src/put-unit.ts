@@ -39,7 +39,9 @@ export async function putUnit(
   }
 }
 
-/** The original API has no error codes, and 409 has a second meaning on this route, so the message tells them apart. */
+/**
+ * The original API has no error codes, and answers this PUT with 409 for two reasons, so the message tells them apart.
+ */
 const noContent = 'unit does not exist and options field empty'
 
 async function putOptions(

@@ -17,7 +17,7 @@ export type RouteArguments = {
   readonly signal?: AbortSignal | undefined
 }
 
-/** A reply with a success status, or with one of the route's `outcomes`. */
+/** A response with a success status, or with an error status that the route maps to a value (its `outcomes`). */
 export type RouteReply = FleetAnswer & {
   /** Parses JSON of this reply; throws `fleet-api/invalid-answer` if it does not match. */
   readonly decode: <Of extends Schema>(schema: Of, json: string) => ValueOf<Of>
@@ -25,7 +25,10 @@ export type RouteReply = FleetAnswer & {
 
 export type RouteCaller = {
   readonly send: (route: Route, call: RouteArguments) => Promise<RouteReply>
-  /** The decoded reply; all items of a paged route; `done` if the route has no reply; or one of its `outcomes`. */
+  /**
+   * Sends a route's request. Returns the decoded reply, the items of all pages, `done` for no body, or one of its
+   * `outcomes`.
+   */
   readonly call: (route: Route, call: RouteArguments) => Promise<unknown>
 }
 
@@ -61,7 +64,7 @@ export function createRouteCaller(
     for (let count = 0; count < pagesMax; count++) {
       const reply = await send(route, { ...call, pageToken })
       for (const text of count === 0 ? reply.warnings : []) onWarning?.(text)
-      // The reply of a paged route is made by `listPage()`.
+      // The cast is safe, because the reply schema of every paged route comes from `listPageSchema`.
       const page = reply.decode(schema, reply.body) as { items: readonly unknown[]; nextPageToken?: string }
       items.push(...page.items)
       pageToken = page.nextPageToken

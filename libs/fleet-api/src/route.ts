@@ -14,12 +14,12 @@ export type Route = {
   readonly path: string
   readonly right: Right
   readonly summary: string
-  /** Validates `{name}`. */
+  /** Validates the `{name}` parameter of the path. */
   readonly name?: Schema<string>
   /** A route has a query or a body, not both. */
   readonly query?: Schema
   readonly body?: Schema
-  /** Default 1 MiB. */
+  /** Size limit of the request body. Default 1 MiB. */
   readonly bodyBytesMax?: number
   /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */
   readonly reply?: Schema | `${string}/${string}`

@@ -60,7 +60,7 @@ const originalRoutes = {
     outcomes: { 404: 'no-such-unit' },
     isOriginal: true,
   }),
-  // New content needs `submit`; the handler checks that.
+  // Sending a new unit file also needs the `submit` permission; the handler checks that.
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
     body: object({
@@ -100,7 +100,7 @@ const invalidDrain = 'expect an object with true or false under "drain"'
 
 export const routes = {
   ...originalRoutes,
-  /** Throws `fleet-api/unavailable` while the daemon does not serve. */
+  /** The health check. The client throws `fleet-api/unavailable` while the daemon is not ready to serve requests. */
   health: route('ANY', '/health', 'none', {
     summary: 'Whether this fleetd serves',
     reply: object({ status: v.string() }),
@@ -126,7 +126,10 @@ export const routes = {
     reply: schema.unitExplanation,
     outcomes: { 404: 'no-such-unit' },
   }),
-  /** Starts, stops or restarts a unit once. Returns the order's ID, which agents report after they have taken it. */
+  /**
+   * Starts, stops or restarts a unit once. Returns the ID of this order, which agents report after they have accepted
+   * it.
+   */
   order: route('PUT', '/fleet/v1/units/{name}/order', 'run', {
     summary: 'Start, stop or restart a unit once',
     body: schema.unitOrder,
@@ -173,17 +176,17 @@ export const routes = {
     summary: 'Place units on a machine again',
     name: schema.machineId(),
   }),
-  /** Whether the engine holds back the units of lost machines. */
+  /** Whether the engine has paused rescheduling because many machines were lost at once (the "brake"). */
   brake: route('GET', '/fleet/v1/brake', 'read', {
     summary: 'Whether the units of lost machines are held back',
     reply: schema.brakeStatus,
   }),
-  /** Lets the units of the machines that are lost now move. The release lasts at most 10 minutes. */
+  /** Resumes the paused rescheduling of units from the machines that are lost now, for at most 10 minutes. */
   releaseBrake: route('DELETE', '/fleet/v1/brake', 'manage', {
     summary: 'Let the units of the machines that are lost now move',
     outcomes: { 409: 'not-held' },
   }),
-  /** Which machine places units. */
+  /** The machine whose engine is the leader, and so schedules the units. */
   engine: route('GET', '/fleet/v1/engine', 'read', {
     summary: 'Which machine places units',
     reply: schema.engineLeader,

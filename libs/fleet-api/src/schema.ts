@@ -7,12 +7,12 @@ import { type Explanation, type Verdict, verdictText } from '@cluster/scheduler'
 import * as v from 'valibot'
 import { converted, described, object, type Schema, type ValueOf, wireField } from './wire.ts'
 
-/** `''` in programs when it is absent on the wire. */
+/** A string field that decodes to `''` when it is absent from the JSON. */
 const stringOrEmpty = v.optional(v.string(), '')
 
 const unlessEmpty = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
 
-/** Absent, on both sides, when it is empty. */
+/** A string field that is treated as absent when it is empty, in both encoding and decoding. */
 export const optionalString = converted(v.optional(v.string()), unlessEmpty, unlessEmpty)
 
 export const stringArray = v.array(v.string())
@@ -59,8 +59,8 @@ export const putOutcome = object({
 })
 
 /**
- * The result of `putUnit`. `updated`: the content stayed, only the target state was set. A state belongs to this content
- * if it has the same `hash`. An original fleetd gives no hash, and says `created` for `replaced`.
+ * The result of `putUnit`. `updated`: only the target state was set. `hash` identifies the unit file in published unit
+ * states. An original fleetd gives no hash, and says `created` for `replaced`.
  */
 export type PutOutcome = ValueOf<typeof putOutcome>
 
@@ -88,8 +88,9 @@ const unitStart = object({
 })
 
 /**
- * The agent's verdict on the latest start of a unit. It applies to the text with the `hash` of the same state, and to
- * the `order` of the same report or a later start. `succeeded` is final for this start; a service without readiness
+ * The result of a unit's latest start, as its agent reports it. It applies to the unit file with the state's `hash`,
+ * and
+ * to the report's `order` or a later start. `succeeded` is final for this start; a service without readiness
  * notification (`Type=simple`) must first stay active for one second. `failed` changes to `succeeded` if a retry or
  * `Restart=` brings the unit up after all.
  */
@@ -167,7 +168,7 @@ export const machine = object({
     v.optional(
       converted(
         v.string(),
-        // An unknown value from a newer daemon is read as the weaker state.
+        // An unknown cordon state from a newer daemon is read as `cordoned`, which implies less than `draining`.
         (state): 'cordoned' | 'draining' => (state === 'draining' ? state : 'cordoned'),
         (state) => state,
       ),
@@ -243,7 +244,7 @@ export const brakeStatus = converted(
   },
 )
 
-/** Extension: whether the engine holds back the units of lost machines. */
+/** Not in the original API: whether the engine has paused rescheduling because many machines were lost at once. */
 export type FleetBrake = ValueOf<typeof brakeStatus>
 
 export const engineLeader = object({
@@ -337,7 +338,10 @@ const machineVerdict = object({
   verdict: v.fallback(v.optional(verdict), undefined),
 })
 
-/** Whether one machine can run a unit. `verdict` is absent for a rule that only a newer daemon knows. */
+/**
+ * Whether one machine can run a unit, and by which rule. The `verdict` details are absent if only a newer daemon knows
+ * it.
+ */
 export type MachineVerdict = ValueOf<typeof machineVerdict>
 
 export const unitExplanation = object({
@@ -352,7 +356,7 @@ export const unitExplanation = object({
 /** Extension: why a unit is placed where it is, or why it is not placed. */
 export type UnitExplanation = ValueOf<typeof unitExplanation>
 
-/** Converts the scheduler's explanation to the API's. */
+/** Converts the scheduler's explanation of a unit's placement to the form that the API returns. */
 export const explanationOf = ({ unit, situation, summary, lines, machines }: Explanation): UnitExplanation => ({
   unit,
   situation: situation.kind,

@@ -11,10 +11,10 @@ export const renderError = (code: number, message: string): string =>
 export const renderEvent = (event: ServerEvent, id: string): string =>
   `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(encode<Schema>(watchEventSchemas[event.kind], event))}\n\n`
 
-/** A report as JSON. The registry stores it in the same form as the API sends it. */
+/** Encodes an agent's report on a unit as JSON. The registry stores it in the same form as the API sends it. */
 export const encodeReport = (report: UnitReport): JsonValue => encode(unitReport, report)
 
-/** The inverse of `encodeReport`; `undefined` if the value is not a report. */
+/** Decodes an agent's report on a unit from JSON; `undefined` if the value is not such a report. */
 export function decodeReport(json: unknown): UnitReport | undefined {
   const report = decode(unitReport, json)
   return report.ok ? report.value : undefined

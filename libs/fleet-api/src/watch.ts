@@ -1,4 +1,4 @@
-/** The client side of `GET watch`: parses the server-sent events, and resumes the stream after a cut. */
+/** The client side of `GET watch`: parses the server-sent events, and resumes the stream after a lost connection. */
 
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'

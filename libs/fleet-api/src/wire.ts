@@ -60,7 +60,7 @@ export function object<const Of extends Fields>(fields: Of, message?: string): S
   }
   const isRenamed = entries.some(({ key, wireName }) => key !== wireName)
   const decoding: Schema = isRenamed ? v.pipe(wire, v.transform(rename)) : wire
-  // The keys and schemas of `entries` are those of `fields`, which the compiler cannot follow.
+  // The cast is safe: `entries` has the same keys and schemas as `fields`, which the compiler cannot infer.
   return Object.assign(decoding as Schema<ObjectOf<Of>>, { toWire })
 }
 
@@ -77,7 +77,7 @@ export function described<Of extends Schema>(text: string, schema: Of): Schema<v
 const stepsOf = (step: object): readonly object[] =>
   'pipe' in step && Array.isArray(step.pipe) ? step.pipe.flatMap(stepsOf) : [step]
 
-/** A value that has another shape in programs than on the wire. */
+/** Wraps a schema with conversions in both directions, for a value that has another shape in code than in the JSON. */
 export function converted<Of extends Schema, Value>(
   schema: Of,
   fromWire: (wire: ValueOf<Of>) => Value,
@@ -95,7 +95,7 @@ export function converted<Of extends Schema, Value>(
   return Object.assign(decoding, { toWire: encodeValue })
 }
 
-/** A JSON object with one field, which programs see as the field's value. */
+/** The schema of a JSON object with one field, which decodes to just that field's value. */
 export const singleField = <Of extends Schema>(key: string, schema: Of, message?: string): Schema<ValueOf<Of>> =>
   converted(
     object<Fields>({ [key]: schema }, message),
@@ -111,7 +111,10 @@ type Encoder = (value: unknown) => unknown
 
 const unchanged: Encoder = (value) => value
 
-/** Inspects the schema once, so that encoding a long list does not. An encoder is never called with `undefined`. */
+/**
+ * Builds a schema's encoder once, instead of inspecting the schema for each list item. It is never called with
+ * `undefined`.
+ */
 function encoderOf({ toWire, wrapped, default: fallback, item }: Encodable): Encoder {
   if (toWire !== undefined) return toWire as Encoder
   const inner = wrapped ?? item

@@ -22,7 +22,7 @@ export type SubmitEvent =
   /** fleetd warned of something that the local check did not find. */
   | UnitEvent<'daemon-warning', { text: string }>
   | UnitEvent<'sent', { action: 'created' | 'replaced'; targetState: TargetState }>
-  /** The stored text stays. `targetState` is present if the target state was changed. */
+  /** The unit file in the cluster was left unchanged. `targetState` is present if the target state was changed. */
   | UnitEvent<'kept', { before: FleetUnit; targetState?: TargetState | undefined }>
   /** A request failed or was aborted. The units in `done` were changed before it; those in `remaining` were not sent. */
   | UnitEvent<
@@ -43,10 +43,12 @@ export type StartEvent =
   | WaitingEvent
   | ReachedEvent
   | TriggeredEvent
-  /** Nothing to do. `launched`: a load leaves a launched unit running. */
+  /**
+   * The unit is already in the requested state. `launched`: `load` was asked for, and leaves a launched unit running.
+   */
   | UnitEvent<'already', { state: 'launched' | 'running' | 'loaded'; machineIds: readonly string[] }>
   | UnitEvent<'order-refused', { order: UnitOrder['kind']; message: string }>
-  /** An original agent was told to stop the unit for a restart, and did not in time. The unit was not started again. */
+  /** A machine with the original fleetd did not stop the unit in time for a restart. The unit was not started again. */
   | UnitEvent<'restart-stop-timed-out'>
   /** Another client stopped or destroyed the unit during the wait. */
   | UnitEvent<'withdrawn'>
@@ -79,12 +81,15 @@ export type StopEvent =
   | WaitingEvent
   | ReachedEvent
   | TriggeredEvent
-  /** The first event of each unit. */
+  /** The first event for each unit that is to be stopped. */
   | UnitEvent<'stop-begun', { stored: FleetUnit }>
-  /** `targetState` is absent if an order stops the unit and its target state stays. */
+  /** A stop was requested. `targetState` is absent if a one-time stop command is used and the target state stays. */
   | UnitEvent<'stop-requested', { targetState?: TargetState }>
   | UnitEvent<'already-stopped'>
-  /** `inactive`: the unit is not loaded. `no-orders`: the unit runs without being launched, and fleetd is an original. */
+  /**
+   * `inactive`: the unit is not loaded. `no-orders`: it runs without being launched, and an original fleetd cannot stop
+   * that.
+   */
   | UnitEvent<'stop-refused', { why: 'inactive' | 'no-orders' }>
   | UnitEvent<'request-failed', { error: unknown }>
   /** All requests are sent; the wait for these units begins. */
@@ -95,5 +100,5 @@ export type StopEvent =
   | UnitEvent<'machine-lost', { machineId: string }>
   /** These sockets, timers or paths are launched and can start the unit again. */
   | UnitEvent<'has-triggers', { triggers: readonly string[] }>
-  /** The last event of a wait. */
+  /** The last event: the wait for the units to stop has ended. */
   | { readonly kind: 'stop-wait-ended'; readonly stopped: readonly string[]; readonly timedOut: readonly PendingUnit[] }

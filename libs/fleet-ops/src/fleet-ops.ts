@@ -39,7 +39,10 @@ export type CallOptions = {
   readonly onEvent?: ((event: FleetOpsEvent) => void) | undefined
 }
 
-/** `running`: the stored text has started. `stopped`: no machine runs the unit. A function: until it returns true. */
+/**
+ * What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. A function: it returns
+ * true.
+ */
 export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
 
 /** A name without a type suffix gets `.service`. Methods reject with FleetOpsError, or with FleetApiError from the client. */
@@ -163,7 +166,7 @@ async function* submit(call: Call, text: string): Operation<FleetOpsEvent> {
 async function* start(call: Call, text: string | undefined): Operation<FleetOpsEvent> {
   const submitted = yield* submitText(call, 'start', text)
   if (submitted === undefined) return false
-  // Require the hash even if the text was stored already: another client may have sent it a moment ago.
+  // Wait for this unit file's hash even if the file was stored already: another client may have sent it a moment ago.
   const units = submitted.map((unit) => ({ ...unit, expectedHash: hashOptions(unit.options) }))
   return yield* activateUnits(call.context, units, { verb: 'start', waitForOriginals: true, timeoutMs: call.timeoutMs })
 }

@@ -85,7 +85,7 @@ export {
 } from './cluster/status.ts'
 export { findStoreMembers, peerUrlOf, pollStore } from './cluster/store-members.ts'
 
-// Why and what-if.
+// Explaining where units are placed (`why`), and simulating changes (`what-if`).
 
 export {
   type Consequences,

@@ -111,7 +111,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       roundFailures.add({ type: 'machine_away' })
       log.warn('a machine is lost, its units move', fields)
     },
-    /** The brake holds units back. Always updates the gauge, and logs only if `isNews`. */
+    /** The brake keeps units from moving off lost machines. Always updates the gauge, and logs only if `isNews`. */
     brakeHolds(
       { text, machines, units }: { text: string; machines: readonly string[]; units: number },
       isNews: boolean,

@@ -139,7 +139,10 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createRuntimeCache(units, clock, runtimeCacheMaxAgeMs)
-  /** Retries until systemd answers: if a running unit were missing from the slice, the agent would unload it. */
+  /**
+   * Lists the loaded units, retrying until systemd answers. With `agent_view = slice`, an omitted one would be
+   * unloaded.
+   */
   const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
     for (;;) {
       const runtimes = await runtimeCache.list().catch(events.agentFailed)

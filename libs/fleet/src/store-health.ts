@@ -23,7 +23,7 @@ export function createStoreHealth(nowMs: () => number, gapMaxMs: number) {
     failed(): void {
       healthySinceMs = undefined
     },
-    /** Start of the unbroken run of successes that lasts until now; `undefined` while there is none. */
+    /** Since when every request to the store has succeeded without a gap; `undefined` during an outage. */
     healthySinceMs(): number | undefined {
       const isSilent = lastSuccessMs === undefined || nowMs() - lastSuccessMs > gapMaxMs
       return isSilent ? undefined : healthySinceMs

@@ -156,7 +156,7 @@ function release(folder: string, number: number, draft: string, self: Holder, pi
   const own = join(folder, fileName(number))
   const released: Holder = { ...self, isReleased: true }
   try {
-    // Replaced, never removed: the highest number has to stay.
+    // The lock file is overwritten, not removed, because the highest-numbered file must stay.
     writeFile(draft, released)
     renameSync(draft, own)
   } catch (error) {

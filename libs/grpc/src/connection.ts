@@ -24,7 +24,7 @@ export type GrpcClientOptions = {
   readonly tls?: ClientTls | undefined
   /** Logs reloads of the TLS files. */
   readonly log?: Logger | undefined
-  /** Default 5000. */
+  /** The timeout for establishing the connection. Default 5000. */
   readonly connectTimeoutMs?: number | undefined
   /** Interval of keepalive pings while calls are open. Default 10,000; many servers reject less than 5000. */
   readonly keepAliveMs?: number | undefined

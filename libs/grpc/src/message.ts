@@ -7,10 +7,10 @@
 import protobuf from 'protobufjs/light.js'
 import { GrpcError } from './errors.ts'
 
-/** protobufjs's descriptors of one message and of all messages that it contains, by their tables. */
+/** protobufjs's descriptors of one message type and all types nested in it, keyed by their field declarations. */
 type Schema = Map<Fields, readonly [name: string, descriptor: protobuf.IType]>
 
-/** Adds a message to a schema, and returns its name there. */
+/** Adds a message type's protobufjs descriptor to a schema, and returns the type's name in that schema. */
 type Describe = (schema: Schema) => string
 
 /** One field of a message. `Value` is the type after decoding, `Input` the type that encoding accepts. */
@@ -26,7 +26,7 @@ export type Field<Value, Input = Value> = {
   /** Convert one value, or one item of a repeated field, to and from protobufjs's representation. */
   readonly toWire: (input: never) => unknown
   readonly fromWire: (decoded: never) => unknown
-  /** Never set; it only carries the type. */
+  /** A phantom property: never set at run time, it only lets TypeScript infer `Input`. */
   readonly input?: Input
 }
 
@@ -42,7 +42,7 @@ export type InputOf<Table extends Fields> = {
   readonly [Name in keyof Table]?: (Table[Name] extends Field<unknown, infer Input> ? Input : never) | undefined
 }
 
-/** A message type. */
+/** A protobuf message type, with its encoder and decoder. */
 export type Message<Value, Input> = {
   readonly encode: (input: Input) => Buffer
   /**
@@ -113,7 +113,7 @@ export function message<const Table extends Fields>(
       if (decoded === undefined) value[fieldName] = defaultValue
       else value[fieldName] = isRepeated ? Array.from<never, unknown>(decoded, fromWire) : fromWire(decoded)
     }
-    return value as ValueOf<Table> // The loop has set every field of the table.
+    return value as ValueOf<Table> // The cast is safe: the loop above has set every declared field of the message.
   }
 
   return {
@@ -203,7 +203,7 @@ export const field = {
       fromWire: (decoded) => nested().fromWire(decoded),
     }
   },
-  /** `undefined` when absent; also for the members of a `oneof`. */
+  /** Gives a field explicit presence: it decodes to `undefined` when absent. Also used for the members of a `oneof`. */
   optional: <Value, Input>({ input: _, ...one }: Field<Value, Input>): Field<Value | undefined, Input> => ({
     ...one,
     defaultValue: undefined,

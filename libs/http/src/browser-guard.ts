@@ -17,7 +17,7 @@ export type BrowserAccess = {
   readonly hostsEverywhere?: boolean
   /** The allowed origins, as browsers send them (`https://ui.example`). `*` allows all. */
   readonly origins?: readonly string[]
-  /** The names of the operator's settings for these two lists, for error messages. */
+  /** The names of the flags or settings that configure `hosts` and `origins`, for error messages. */
   readonly settings?: { readonly hosts: string; readonly origins?: string }
 }
 

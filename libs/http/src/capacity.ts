@@ -71,7 +71,7 @@ export function evictOneIdle(connections: Set<EvictableConnection>): boolean {
 
 let ofProcess: Capacity | undefined
 
-/** The process-wide `Capacity`, which listeners use by default. */
+/** The process-wide connection and memory limiter, which listeners use by default. */
 export const processCapacity = (): Capacity => {
   ofProcess ??= new Capacity()
   return ofProcess

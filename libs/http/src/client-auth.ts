@@ -57,7 +57,8 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
     const isAgent = roleOf(certificate)?.role === 'agent'
-    // A pinned certificate (one that is itself in the CA file) may lack extKeyUsage, and then counts as a peer.
+    // A pinned certificate (one that is itself in the CA file) may lack extKeyUsage; it then counts as a cluster
+    // member's.
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'

@@ -1,6 +1,6 @@
 /**
- * The request and response interface of the fast listener. Headers are parsed on demand, and the handler writes the
- * response directly. All strings are Latin-1: one character per byte.
+ * The request and response interface of `serveExchanges`, our HTTP/1.1 server on raw sockets. Headers are parsed on
+ * demand, and the handler writes the response directly. All strings are Latin-1: one character per byte.
  */
 import type { Logger } from '@cluster/prelude'
 import type { ListenAddress } from './address.ts'
@@ -79,7 +79,7 @@ export interface ResponseStream {
  */
 export type ExchangeHandler = (exchange: Exchange) => void
 
-/** The limits of a fast listener. The defaults are in `exchangeLimits`. */
+/** The size limits and timeouts of a `serveExchanges` listener. The defaults are in `defaultExchangeLimits`. */
 export type ExchangeLimits = {
   /** The maximum size of the request line and headers. A larger head gets 431. */
   readonly headSizeBytesMax?: number

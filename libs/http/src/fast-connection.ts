@@ -1,5 +1,5 @@
 /**
- * One connection of the fast listener. It parses requests, and passes them to the handler one at a time and in order.
+ * One connection of our HTTP/1.1 server. It parses requests, and passes them to the handler one at a time and in order.
  * Pipelined input is buffered up to `aheadSizeBytesMax`, and then reading pauses. Responses to requests that arrived
  * together are sent in one write.
  */
@@ -56,7 +56,7 @@ const pieceBytes = 256 * 1024
 const joinedBytesMax = 16 * 1024
 const recentBlocksMax = 8
 const recentBlockBytesMax = 2048
-/** A longer head counts against the memory budget while its response is streamed, because a watch can last forever. */
+/** Request headers above this size count against the memory budget during a streamed response, which may never end. */
 const uncountedHeadBytes = 16 * 1024
 /**
  * Lingering close: input is read and discarded for this long after the last response. Closing with unread data would
@@ -95,7 +95,7 @@ export class Connection implements EvictableConnection {
   #block: HeaderBlock | undefined
   #incoming: Incoming | undefined
   #exchange: FastExchange | undefined
-  /** The size of a long head whose response is being streamed. */
+  /** The size of large request headers that stay in memory while their response is streamed. */
   #heldHeadBytes = 0
   #output = ''
   /** The part of a long response that is not written yet. */
@@ -168,7 +168,7 @@ export class Connection implements EvictableConnection {
     if (isAhead && this.#phase === 'none') this.#wait('ahead', this.#context.limits.aheadTimeoutMs)
   }
 
-  /** Counts a long head against the memory budget until its response ends. */
+  /** Counts large request headers against the process's memory budget until their response ends. */
   holdHead(sizeBytes: number): void {
     if (sizeBytes <= uncountedHeadBytes || this.#socket.destroyed) return
     this.#heldHeadBytes = sizeBytes
@@ -341,7 +341,7 @@ export class Connection implements EvictableConnection {
     // Decode again from the buffer: a slice of `text` would keep the request line in memory while the block is cached.
     const block = parseHeaderBlock(input.toString('latin1', this.#from + from, this.#from + to))
     if (block.kind === 'refusal') return block
-    // The guard runs only on a cache miss, so requests with identical headers skip it.
+    // The Host and Origin check runs only for header blocks that are not cached, so identical headers are checked once.
     const refusal = this.#context.guard((name) => fieldOf(block, name))
     if (refusal !== undefined) {
       this.#context.refusals.add(refusal.reason, this.#socket.remoteAddress)
@@ -509,7 +509,8 @@ export class Connection implements EvictableConnection {
   #onDrain(): void {
     this.#isBlocked = false
     this.#stopWaiting()
-    // A client that reads leaves the budget, which makes it the last candidate for eviction when it enters again.
+    // The client is reading, so remove it from the output memory budget. If it stalls again, it is the last to be
+    // evicted.
     this.#leaveOutput()
     this.#writePieces()
     if (this.#isBlocked) return
@@ -781,7 +782,10 @@ class FastExchange implements Exchange, ResponseStream {
     }
   }
 
-  /** The handler threw. */
+  /**
+   * Handles an exception from the request handler: responds with 500, or closes the connection if the response has
+   * begun.
+   */
   fail(error: unknown): void {
     const { log } = this.#connection.context
     const reason = error instanceof Error ? error.message : String(error)

@@ -25,7 +25,7 @@ export type FetchRequest = {
   readonly target?: string | undefined
   /** For https: an open tunnel to the server, over which TLS is started. */
   readonly tunnel?: Socket | undefined
-  /** Default `GET`. */
+  /** The HTTP method. Default `GET`. */
   readonly method?: string | undefined
   readonly headers?: HttpHeaders | undefined
   readonly body?: string | Uint8Array | undefined
@@ -110,7 +110,7 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
 type Transport = {
   readonly request: typeof httpRequest
   readonly agent: HttpAgent | HttpsAgent
-  /** Addresses by host. */
+  /** The IP addresses that each host name last resolved to. */
   readonly lookedUp: Map<string, readonly string[]>
 }
 

@@ -38,7 +38,7 @@ export type FrameServerOptions = {
   /** The protocol name in the `Upgrade` header. */
   readonly protocol: string
   readonly frameBytesMax: number
-  /** Decides on an incoming stream. @param close closes the stream */
+  /** Accepts or refuses an incoming frame stream, given its request headers. @param close closes the stream */
   readonly receive: (headers: FrameHeaders, close: () => void) => FrameReception
   /** Returns the JSON response to a plain GET, or undefined for 404. */
   readonly answer: (path: string) => { readonly headers: FrameHeaders; readonly body: string } | undefined

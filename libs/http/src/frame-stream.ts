@@ -1,7 +1,7 @@
 /** One-way framing on a socket: each frame is a 4-byte little-endian length followed by its content. */
 import type { Duplex } from 'node:stream'
 
-/** The sending end. */
+/** The sending end of a one-way stream of length-prefixed frames. */
 export interface FrameSender {
   /**
    * Sends the pieces as one frame. Returns false, and sends nothing, if the stream is closed or its write buffer is

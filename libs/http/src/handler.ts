@@ -21,17 +21,17 @@ export type HttpPeer =
 
 /** The identity in a verified client certificate. */
 export type PeerCertificate = {
-  /** Empty if there is none, or more than one. */
+  /** The common name (CN) of the certificate's subject; empty if there is none, or more than one. */
   readonly commonName: string
   readonly fingerprint256: string
-  /** The role that `@cluster/pki` adds with the profile of the same name. A certificate request cannot ask for it. */
+  /** The cluster role in the certificate. The CA sets it from the signing profile; a CSR cannot request it. */
   readonly role?: { readonly role: 'member' | 'agent' | 'operator'; readonly holder: string } | undefined
   /** The IP addresses in the certificate's subjectAltName. */
   readonly addresses?: readonly string[] | undefined
 }
 
 export type HttpRequest = {
-  /** Upper case. */
+  /** The HTTP method, in upper case. */
   readonly method: string
   /** The request target as sent, query included. */
   readonly target: string

@@ -2,15 +2,18 @@
 
 /** A connection or request that holds memory for a client. */
 export type MemoryHolder = {
-  /** Releases the memory, and disconnects the client if necessary. The budget has already removed the holder. */
+  /**
+   * Called when the budget is exceeded: frees this client's buffers, disconnecting it if needed. It is already
+   * untracked.
+   */
   evict(): void
 }
 
 type Held = { readonly ownBytes: number; readonly shared: ArrayBufferLike | undefined }
 
 /**
- * Tracks the memory of all holders. Above the limit it evicts the holder that has held memory longest, which is the
- * slowest client.
+ * Tracks the memory buffered for all connections and requests. Above the limit it evicts the one that has held memory
+ * longest, which is the slowest client.
  */
 export class MemoryBudget {
   readonly #sizeBytesMax: number
@@ -50,7 +53,9 @@ export class MemoryBudget {
     }
   }
 
-  /** Removes a holder. If it holds memory again later, it counts as the newest. */
+  /**
+   * Stops counting a connection's or request's memory. If it buffers data again later, it is the last to be evicted.
+   */
   leave(holder: MemoryHolder): void {
     const before = this.#held.get(holder)
     if (before === undefined) return

@@ -1,4 +1,4 @@
-/** The fast listener: HTTP/1.1 directly on TCP and TLS sockets, without Node's HTTP server. */
+/** An HTTP/1.1 server written directly on TCP and TLS sockets, which is faster than Node's HTTP server. */
 
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'

@@ -185,7 +185,9 @@ const ciphers = [
   'ECDHE-RSA-CHACHA20-POLY1305',
 ].join(':')
 
-/** The root cause is reported first. For example, a certificate from an unknown CA also has no CRL. */
+/**
+ * Certificate problems in the order of reporting, root cause first: a certificate from an unknown CA also has no CRL.
+ */
 const importance: readonly CertificateFindingKind[] = [
   'revoked',
   'unknown-authority',

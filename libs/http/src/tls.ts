@@ -128,7 +128,7 @@ export async function tlsWarnings(
 const isFor = (certificate: X509Certificate, name: string): boolean =>
   (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
 
-/** Runs `read`, and converts its error to `http/tls-file`. */
+/** Runs `read`, and rethrows any error as an `HttpError` with the code `http/tls-file` and this message and hint. */
 export function orTlsFileError<Value>(message: string, hint: string, read: () => Value): Value {
   try {
     return read()

@@ -21,7 +21,7 @@ let dateLine = ''
 /** The `Date` header with its CRLF, cached for the current second. */
 export function dateHeader(): string {
   const nowMs = Date.now()
-  // The second condition handles a clock that was set back.
+  // Refresh the cached Date header when its second is over, or when the system clock was set back.
   if (nowMs >= dateToMs || nowMs < dateFromMs) {
     dateFromMs = nowMs - (nowMs % 1000)
     dateToMs = dateFromMs + 1000
@@ -40,6 +40,6 @@ export const refusalText = (refused: ErrorResponse): string =>
 export const refusalBody = ({ status, reason, remedy }: ErrorResponse): string =>
   remedy === undefined ? `${status} ${reason}` : `${status} ${reason}\n${remedy}\n`
 
-/** Bytes as text, one character a byte. */
+/** Decodes bytes as Latin-1: one character per byte. */
 export const latin1Of = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')

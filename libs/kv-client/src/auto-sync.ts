@@ -9,7 +9,7 @@ import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
 
 export type SavedMemberList = {
-  /** The text that `keep` saved in a previous run. */
+  /** The member list that the previous run saved through `keep`; `undefined` if there is none. */
   readonly before: string | undefined
   /** Saves the member list for the next run. Called when the list changes. */
   readonly keep: (text: string) => Promise<void>
@@ -31,7 +31,7 @@ export async function autoSyncEndpoints(options: FollowMembersOptions, signal: A
   const schemes = given.map((url) => new URL(url).protocol)
   const usable = (urls: readonly string[]): readonly string[] =>
     urls.flatMap((url) => (URL.canParse(url) && schemes.includes(new URL(url).protocol) ? [new URL(url).origin] : []))
-  // The saved list applies only to the same endpoints; others may be a different store.
+  // The saved member list applies only to the same configured endpoints; others may belong to a different cluster.
   const head = `members of ${given.toSorted().join(' ')}\n`
   if (before.startsWith(head)) endpoints.replace([...given, ...usable(before.slice(head.length).split('\n'))])
   let kept = before

@@ -20,7 +20,7 @@ export type ConnectEtcdOptions = EtcdConnectOptions & {
 export type ApiVersionFile = {
   /** The path of the file, for error messages. */
   readonly path: string
-  /** `undefined` if nothing has been written yet. */
+  /** Reads the recorded API version; `undefined` if nothing has been written yet. */
   readonly read: () => Promise<string | undefined>
   readonly write: (text: string) => Promise<void>
 }
@@ -36,7 +36,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
   let v3: EtcdStore | undefined
   let found: EtcdStore | undefined
   const closing = new AbortController()
-  // The record applies only to the same endpoints; others may be a different store.
+  // The recorded API version applies only to the same endpoints; others may belong to a different cluster.
   const endpoints = options.endpoints.toSorted().join(' ')
 
   const warn = (error: unknown): undefined => {
@@ -53,7 +53,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
         const urls = [...new Set(options.endpoints.map((url) => new URL(url).origin))]
         void monitorMemberHealth({ endpoints: urls, ask: store.check, clock, random, log }, closing.signal)
       }
-      // Keep the result even if every waiting caller has aborted.
+      // Cache the client for the detected API, even if every caller that waited for the detection has aborted.
       found = store
       return store
     }

@@ -39,7 +39,7 @@ export type EtcdStore = Kv &
   Pick<HttpClient, 'addresses'> & {
     /** The API in use, for hints that name a command. `v2` until it has been detected. */
     readonly api: () => 'v2' | 'v3'
-    /** Checks the health of one endpoint. Throws as `get`. */
+    /** Checks the health of one endpoint. Throws the same errors as `Kv.get`. */
     readonly check: (endpoint: string) => Promise<void>
   }
 

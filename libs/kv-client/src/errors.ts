@@ -27,7 +27,9 @@ export class KvClientError extends ClusterError<KvClientErrorCode> {
 export const abortedError = (cause?: unknown): KvError =>
   new KvError('kv/aborted', 'the caller gave up the request', { cause })
 
-/** The error of a put to a key that has a value as an ancestor. */
+/**
+ * The error for a put below a key that holds a value and so is not a directory, such as `/a/b` when `/a` has a value.
+ */
 export const ancestorIsValueError = (key: Key, ancestor: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
     hint: 'choose another key, or remove that value',

@@ -37,7 +37,8 @@ export function kvEventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
     const expired = action === 'expire'
     if (node.isDirectory || previous?.isDirectory === true) {
       if (isBelow(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
-      // From history etcd also reports directories whose path is only a string prefix of ours (/d for /dx).
+      // When a watch replays history, etcd also reports directories that are only a string prefix of our path (/d for
+      // /dx).
       const isAbove = key === prefix || isBelow(key, prefix)
       return isAbove ? { type: 'delete-prefix', key: prefix, revision, expired } : undefined
     }

@@ -100,7 +100,7 @@ async function tryEndpoint(
   return { kind: 'answered', value: { endpoint, answer, clusterId: clusterIdOf(response.headers) } }
 }
 
-/** Error causes that guarantee that nothing was written, each with a hint for the operator. */
+/** The `cause` texts of etcd errors that guarantee that nothing was written, each with a hint for the operator. */
 const remedies: ReadonlyMap<string, string> = new Map([
   ['etcdserver: no space', 'make room on the disk of the store: writing goes on by itself'],
   ['etcdserver: too many requests', 'write fewer at once'],

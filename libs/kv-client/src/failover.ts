@@ -51,7 +51,10 @@ export async function failOver<Value, Failure>(
 
 const codesByImportance: readonly KvErrorCode[] = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer', 'kv/refused']
 
-/** The first of the errors that say most: a refusal, then an invalid response, a timeout, an unreachable endpoint. */
+/**
+ * Picks the most informative error: a rejection, else an invalid response, else a timeout, else an unreachable
+ * endpoint.
+ */
 export const mostInformativeError = (failures: readonly KvError[]): KvError =>
   failures.reduce((best, next) =>
     codesByImportance.indexOf(next.code) > codesByImportance.indexOf(best.code) ? next : best,

@@ -1,5 +1,5 @@
 /**
- * The key-value port over an etcd: `connectEtcd` takes endpoints and gives a `Kv`, by whichever API it finds there;
+ * An etcd client behind the `Kv` interface: `connectEtcd` takes endpoints and detects whether to use the v2 or v3 API;
  * `connectEtcd2` uses only the v2 API, and `connectEtcd3` of `@cluster/kv-client/v3` only the v3 API.
  * @packageDocumentation
  */

@@ -1,7 +1,7 @@
 /** Lets one caller abort its wait without cancelling an operation that other callers share. */
 import { abortedError } from './errors.ts'
 
-/** @throws KvError `kv/aborted` */
+/** Waits for the promise, but rejects as soon as the signal aborts. @throws KvError `kv/aborted` */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise
   return new Promise((resolve, reject) => {

@@ -120,7 +120,7 @@ type Opened = { readonly endpoint: Endpoint; readonly response: FetchResponse; r
 async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
   const { path, signal, clusterId } = options
   const target = `${path}?wait=true&recursive=true&batch=true&waitIndex=${next}`
-  // An open poll is no success yet: `poll` reports one when events arrive.
+  // Opening a long poll does not yet mark the endpoint as healthy; `poll` does that when events arrive.
   const endpoints = { ...options.endpoints, succeeded: () => undefined }
   const result = await failOver<Opened, KvError>(endpoints, { isIdempotent: true }, async (endpoint) => {
     const cut = new AbortController()

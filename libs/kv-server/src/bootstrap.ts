@@ -64,8 +64,8 @@ export function identityOf(settings: Membership): { readonly memberId: string; r
 }
 
 /**
- * Writes the missing cluster records and publishes this member. Uses three store indexes on a new store, and one on a
- * restart.
+ * Writes the missing cluster records and publishes this member's name and URLs. Advances the store index
+ * (X-Etcd-Index) by three on a new store, and by one on a restart.
  *
  * @throws KvServerError `kv-server/start-failed`
  */
@@ -123,7 +123,7 @@ function write(replica: Replica, command: Command, isPatient = () => false): Pro
     replica.propose(command, (settled) => {
       if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return resolve()
       if (settled.kind === 'failed' && settled.failure.startsWith('timeout') && isPatient())
-        // Deferred, because the replica is still iterating over its timed-out proposals.
+        // The retry is deferred, because the replica is still iterating over its timed-out proposals.
         return resolve(Promise.resolve().then(() => write(replica, command, isPatient)))
       const why = settled.kind === 'failed' ? settled.failure : `error ${codeOf(settled.outcome)}`
       reject(

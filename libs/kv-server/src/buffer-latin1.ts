@@ -5,8 +5,8 @@ import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 const nativeFrom = 24
 
 /**
- * Creates a codec for a single caller. It caches the last buffer that it saw, which for a ring or a tree is usually the
- * next one too.
+ * Creates a Latin-1 codec for a single caller. It caches the `Buffer` view of the last byte array, because
+ * consecutive calls usually pass the same array.
  */
 export function createBufferLatin1(): Latin1Codec {
   let lastBytes: Uint8Array | undefined

@@ -319,7 +319,7 @@ async function* watch({
     past.watcher.close()
     if (last === seen) break
   }
-  // Events are taken during apply, because a watcher's queue holds a hundred and one turn may apply thousands.
+  // Drain the watcher while commands are applied: its queue holds 100 events, and one batch may apply thousands.
   const live = store.watch(path, { isRecursive: true, isStream: true, fromIndex: 0 }, take)
   if (live.kind === 'refused') throw refusedBy(live)
   signal.addEventListener('abort', stir, { once: true })

@@ -56,7 +56,10 @@ const sharedWithReplica = [
   'not-committed',
 ] as const
 
-/** An error of `@cluster/replica` with the store's code, and with its commands in the hint. Other errors stay as they are. */
+/**
+ * Converts a `replica/…` error to its `kv-server/…` code, with kvctl and kvd commands in the hint. Others pass
+ * unchanged.
+ */
 export function fromReplicaError(
   error: Error,
   {

@@ -32,7 +32,7 @@ export async function findCluster({ peerUrls, others, client }: JoinOptions): Pr
       const { clusterId, members } = await askForMembers(url, client)
       const self = members.find((member) => isSame(member.peerUrls, peerUrls))
       if (self?.name === '') return { memberId: self.id, clusterId, members }
-      // This peer may be lagging, so the others are asked before the refusal is thrown.
+      // This peer's member list may be outdated, so the other peers are asked before the error is thrown.
       refusal = self === undefined ? notAdded(peerUrls) : startedBefore(self.id, peerUrls)
     } catch (error) {
       failures.push(`${url}: ${describeError(error).join('; ')}`)

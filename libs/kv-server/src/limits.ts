@@ -11,9 +11,7 @@ export const serverLimits = {
    */
   waitingWritesMax: 16_384,
   waitingBytesMax: 64 * 2 ** 20,
-  /**
-   * Concurrent reads of long values and large directories. Each keeps the nodes alive that are overwritten meanwhile.
-   */
+  /** The limit for concurrent reads of large values and directories. Each one keeps overwritten versions in memory. */
   largeReadsMax: 16,
   /** How long the client of a large read may stall: normally, and while other reads are queued. */
   largeReadStallMs: 30_000,

@@ -59,7 +59,10 @@ function compareIds(left: string, right: string): number {
   return padded < other ? -1 : padded > other ? 1 : 0
 }
 
-/** Creates a member's record, using one store index. A new cluster begins with one such command per member. */
+/**
+ * Creates a member's record, and advances the store index by one. A new cluster begins with one such command per
+ * member.
+ */
 export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
   kind: 'create',
   path: `${membersPath}/${id}/raftAttributes`,
@@ -68,7 +71,7 @@ export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): C
   deadlineMs: undefined,
 })
 
-/** Sets a member's peer URLs. Uses one store index, even if they are unchanged. */
+/** Sets a member's peer URLs. Advances the store index by one, even if they are unchanged. */
 export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
   kind: 'update',
   path: `${membersPath}/${id}/raftAttributes`,
@@ -77,7 +80,7 @@ export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[])
   isRefresh: false,
 })
 
-/** Deletes a member's record, using one store index. The ID may return, because a new cluster may reuse its URLs. */
+/** Deletes a member's record without a tombstone, so that its ID can be used again. Advances the store index by one. */
 export const removeMemberCommand = (id: string): Command => ({
   kind: 'delete',
   path: `${membersPath}/${id}`,
@@ -85,7 +88,7 @@ export const removeMemberCommand = (id: string): Command => ({
   isRecursive: true,
 })
 
-/** Writes the tombstone of a removed member, so that its ID is never used again. Uses one store index. */
+/** Writes the tombstone of a removed member, so that its ID is never used again. Advances the store index by one. */
 export const tombstoneMemberCommand = (id: string): Command => ({
   kind: 'create',
   path: `${removedPath}/${id}`,
@@ -94,7 +97,10 @@ export const tombstoneMemberCommand = (id: string): Command => ({
   deadlineMs: undefined,
 })
 
-/** Deletes the tombstone of a removed member that forces a new cluster. Uses one store index. */
+/**
+ * Deletes the tombstone of a removed member that is started with `--force-new-cluster`. Advances the store index by
+ * one.
+ */
 export const deleteTombstoneCommand = (id: string): Command => ({
   kind: 'delete',
   path: `${removedPath}/${id}`,
@@ -102,7 +108,7 @@ export const deleteTombstoneCommand = (id: string): Command => ({
   isRecursive: false,
 })
 
-/** Publishes a member's name and client URLs at each start. Uses one store index. */
+/** Publishes a member's name and client URLs at each start. Advances the store index by one. */
 export const publishMemberCommand = (
   id: string,
   { name, clientUrls }: { readonly name: ByteString; readonly clientUrls: readonly ByteString[] },
@@ -116,7 +122,7 @@ export const publishMemberCommand = (
     ].join()}}`,
   )
 
-/** Sets the cluster version, which all members support. Written once, using one store index. */
+/** Sets the cluster version, which all members support. Written once; advances the store index by one. */
 export const clusterVersionCommand = (version: string) => setCommand(versionPath, version)
 
 const setCommand = (path: StorePath, value: ByteString): Extract<Command, { kind: 'set' }> => ({

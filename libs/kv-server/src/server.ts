@@ -338,7 +338,7 @@ function openHasher(options: ServerOptions): {
   const file = workerFileOf(options)
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
   const hasher = createThreadHasher({ spawn })
-  // Without a listener no password can arrive, so the thread is not needed.
+  // Without a listener no client can log in, so the password hashing thread is not started.
   const stopPreparing =
     options.listen.length === 0 ? () => undefined : processTimers.after(prepareAfterMs, hasher.prepare)
   return {

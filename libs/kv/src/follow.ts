@@ -42,7 +42,7 @@ export type FollowOptions = WatchOptions & {
 }
 
 /**
- * Yields a view of the entries below `prefix` for each batch of events, and returns when the signal aborts. A closed
+ * Lists and watches `prefix`: yields its current entries after each batch of events, until the signal aborts. A closed
  * store counts as an outage, so stop this loop first, or it keeps the process alive.
  * @throws KvError `kv/invalid-key` for an invalid prefix; any other store error is yielded as an update and retried
  */

@@ -23,7 +23,7 @@ export { createMirror } from './mirror.ts'
 export { toRevision } from './revision.ts'
 export { createStoreLog, type StoreLog } from './store-log.ts'
 
-// For adapters of the port.
+// Helpers for packages that implement the `Kv` interface.
 
 export { checkSignal, checkWatch, parseDeleteOptions, parsePutOptions } from './arguments.ts'
 export { ancestorsOf, checkKey, checkPrefix, compareEntries, compareKeys, isBelow, toWellFormed } from './key.ts'

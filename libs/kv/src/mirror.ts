@@ -15,7 +15,10 @@ export type MirrorChange =
       /** The keys that expired and were not recreated in the same batch. */
       readonly expiredKeys: ReadonlySet<Key>
     }
-  /** The events contradict the mirror, so some were missed. The batch was not applied. */
+  /**
+   * The watch events contradict the cached entries, so some were missed. The batch was not applied; list the prefix
+   * again.
+   */
   | { readonly kind: 'must-read'; readonly reason: string }
 
 export type Mirror = {
@@ -30,7 +33,7 @@ export type Mirror = {
   readonly applyEvents: (events: readonly KvEvent[]) => MirrorChange
 }
 
-/** A mirror of `prefix` that holds `snapshot`. */
+/** Creates an in-memory copy of the keys below `prefix`, starting from `snapshot`. Watch events keep it up to date. */
 export function createMirror(prefix: Key, snapshot: KvSnapshot): Mirror {
   const entries = new Map(snapshot.entries.map((entry) => [entry.key, entry]))
   let revision = snapshot.revision

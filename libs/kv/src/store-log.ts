@@ -10,7 +10,9 @@ export type StoreLog = {
   readonly failed: (error: unknown, fields?: LogFields) => boolean
   /** Reports the start of an outage, from an `unavailable` update of `follow`. */
   readonly outageStarted: (error: KvError) => void
-  /** Reports that `follow` has resynchronised. Does nothing if there was no outage. */
+  /**
+   * Logs that the store is reachable again, once the watch has re-listed its keys. Does nothing if there was no outage.
+   */
   readonly outageEnded: () => void
 }
 
@@ -19,7 +21,7 @@ const overAfterMs = 60_000
 /** Grace period after an outage, in which requests that were already in flight may still fail. */
 const gracePeriodMs = 5000
 
-/** @param meanwhile ends the warning, and says what still works: `units keep running` */
+/** @param meanwhile the end of the store outage warning, which says what still works: `units keep running` */
 export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): StoreLog {
   const metMs = new Map<string, number>()
   let awaySinceMs: number | undefined

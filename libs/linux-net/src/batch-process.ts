@@ -17,7 +17,7 @@ import {
   timeoutMsDefault,
 } from './run-program.ts'
 
-/** The result of one run. */
+/** The result of sending one list of commands to `ip -batch` or `bridge -batch`. */
 export type BatchOutcome = {
   /** `died`: the program exited during the run, as `ip` does when it cannot change a neighbour. */
   readonly kind: 'done' | 'died'
@@ -27,7 +27,7 @@ export type BatchOutcome = {
   readonly stderrTail: string
 }
 
-/** Not a valid command of either program, so it always fails. */
+/** The line that marks the end of a batch. It is not a valid `ip` or `bridge` command, so it always prints an error. */
 const marker = 'end-of-batch'
 
 type Run = {
@@ -39,7 +39,7 @@ type Run = {
   readonly reject: (error: unknown) => void
 }
 
-/** One program in batch mode. The caller must wait for each run before it starts the next. */
+/** A long-lived `ip -batch` or `bridge -batch` process. The caller must await each `run` before it starts the next. */
 export class BatchProcess implements AsyncDisposable {
   readonly #words: readonly string[]
   readonly #host: ProgramHost
@@ -91,7 +91,7 @@ export class BatchProcess implements AsyncDisposable {
     return new Promise((_, reject) => child.once('error', (error) => reject(spawnError(this.#words, error))))
   }
 
-  /** Starts the program, if it does not run; the next run reports what goes wrong. */
+  /** Starts the batch process ahead of time if it is not running. A failure to start is reported by the next `run`. */
   warm(): void {
     this.#start()
   }

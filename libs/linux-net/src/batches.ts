@@ -7,10 +7,12 @@ import { batchLine, deviceOf, type NetworkCommand, programOf } from './state/com
 import type { Failure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
-/** The two batch processes. Only one `apply` may run at a time. */
+/** Runs commands through one `ip -batch` and one `bridge -batch` process. Only one `apply` may run at a time. */
 export class BatchRunner implements AsyncDisposable {
   readonly #programs: Readonly<Record<'ip' | 'bridge', BatchProcess>>
-  /** Device names used since the processes started. They cache the interface index of each. */
+  /**
+   * The device names used since `ip -batch` and `bridge -batch` started. Both cache the interface index of each name.
+   */
   readonly #named = new Set<string>()
   /** `ifN` names for devices whose real name cannot appear in a batch. */
   #numbered: ReadonlyMap<string, string> = new Map()
@@ -24,7 +26,7 @@ export class BatchRunner implements AsyncDisposable {
     await this.#programs.ip.start()
   }
 
-  /** Starts both processes ahead of the first command. */
+  /** Starts `ip -batch` and `bridge -batch` ahead of the first command. */
   warm(): void {
     this.#programs.ip.warm()
     this.#programs.bridge.warm()
@@ -49,7 +51,7 @@ export class BatchRunner implements AsyncDisposable {
     return line.replace(/[^ ]+/g, (word) => this.#numbered.get(word) ?? word)
   }
 
-  /** Whether the processes may have cached the index of this device. */
+  /** Whether the running `ip -batch` or `bridge -batch` may have cached this device's interface index. */
   hasNamed(device: string): boolean {
     return this.#named.has(device)
   }
@@ -149,7 +151,9 @@ function sharesFate(command: NetworkCommand, { reason, command: failed }: Failur
   return reason === 'no-device' && !command.kind.startsWith('delete-') && deviceOf(command) === deviceOf(failed)
 }
 
-/** The number of leading commands whose marker was reached. */
+/**
+ * Counts the commands that ran before `ip` died. Each is followed by an invalid marker line, whose error proves it ran.
+ */
 function countMarks(errors: ReadonlyMap<number, string>, limit: number): number {
   let count = 0
   while (count < limit && errors.has(2 * count + 1)) count += 1
@@ -159,8 +163,8 @@ function countMarks(errors: ReadonlyMap<number, string>, limit: number): number 
 type Run = readonly NetworkCommand[]
 
 /**
- * Groups the runs into steps whose runs may execute in parallel. New FDB entries and new neighbours are independent, so
- * `bridge` and `ip` add them at the same time; routes need both and come later.
+ * Groups batches of commands into steps whose batches may run in parallel. New FDB entries and neighbours are
+ * independent, so `bridge` and `ip` add them at the same time; routes need both and come later.
  */
 function stepsOf(commands: readonly NetworkCommand[]): readonly (readonly Run[])[] {
   const steps: (readonly Run[])[] = []

@@ -22,7 +22,7 @@ export class SystemFilter implements KernelFilter {
   readonly #host: ProgramHost
   #mode: FilterMode | undefined
   #detection: Promise<FilterMode> | undefined
-  /** Networks whose leftover rules in the other filter mode have already been removed. */
+  /** Networks whose leftover rules in the unused firewall backend (nftables or iptables) have already been removed. */
   readonly #tidied = new Set<string>()
   /** nft's listing of each script that was loaded. Some versions print rules differently from how they were written. */
   readonly #printed = new Map<string, readonly string[]>()
@@ -113,7 +113,7 @@ const missing: readonly LinuxNetErrorCode[] = ['linux-net/program-missing']
 /** The filter's program is not installed, or the kernel lacks support. */
 const unusable: readonly LinuxNetErrorCode[] = [...missing, 'linux-net/filter']
 
-/** The result, or `undefined` for an error with one of the codes. */
+/** Awaits an operation and returns its result, or `undefined` if it fails with one of these error codes. */
 async function unless<Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>): Promise<Value | undefined> {
   try {
     return await answer

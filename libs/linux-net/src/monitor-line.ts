@@ -2,7 +2,7 @@
 import { protocolName } from './parse-ip.ts'
 import { normaliseDestination } from './state/prefix.ts'
 
-/** One object that was added, changed or deleted. */
+/** A link, address, route or neighbour that `ip monitor` reports as added, changed or deleted. */
 export type MonitorEvent = { readonly gone: boolean } & (
   | {
       readonly kind: 'link'

@@ -1,4 +1,4 @@
-/** The kernel port's cached state: the last observation plus its own commands since then. */
+/** A cache of the kernel's network state: the last full read, plus the commands that this process has applied since. */
 
 import type { MonitorEvent } from './monitor-line.ts'
 import type { NetworkCommand } from './state/command.ts'
@@ -7,7 +7,7 @@ import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
 import { isInsideAny, type Prefix, parsePrefixes } from './state/prefix.ts'
 
-/** Tracks the cached state, and decides whether a monitor event is an outside change. */
+/** Caches the kernel's network state, and decides whether an `ip monitor` event is a change by another program. */
 export class NetworkStateCache {
   readonly #model: ModelNetwork
   readonly #networks: readonly Prefix[]
@@ -45,7 +45,7 @@ export class NetworkStateCache {
     return event.kind === 'address' && isInsideAny(this.#networks, event.address)
   }
 
-  /** Whether an event differs from the cached state. The echo of this port's own command does not. */
+  /** Whether an `ip monitor` event differs from the cached state. An event caused by our own command does not. */
   isOutsideChange(event: MonitorEvent): boolean {
     switch (event.kind) {
       case 'link': {

@@ -26,8 +26,8 @@ export type KernelOptions = ProgramHost & {
 const linesMax = 50_000
 
 /**
- * Opens the kernel port for one overlay; it tracks only the ownership of its last `observe`. The `ip` batch process
- * starts at once; `bridge` and the monitor start with the first `changes`.
+ * Opens the adapter for one overlay's kernel networking; it tracks only the objects selected by its last `observe`.
+ * `ip -batch` starts at once; `bridge -batch` and `ip monitor` start with the first call of `changes`.
  * @throws LinuxNetError `linux-net/program-missing`
  */
 export async function openKernel(options: KernelOptions): Promise<Kernel> {
@@ -71,7 +71,7 @@ class SystemKernel implements Kernel {
       const state = await observeNetwork(this.#host, { ipv6, forwarding, signal })
       // If a device was recreated under the same name, the batch processes have a stale index.
       const before = new Map(this.#before?.state().links.map(({ name, index }) => [name, index]))
-      // A link without an index was created by this port, so the processes have its current index.
+      // A link without an index was created by this adapter, so `ip -batch` and `bridge -batch` have its current index.
       if (state.links.some(({ name, index }) => ![undefined, index].includes(before.get(name))))
         this.#devicesChanged = true
       this.#batches.know(state.links)
@@ -94,7 +94,7 @@ class SystemKernel implements Kernel {
         this.#batches.forgetDevices()
       }
       const failures = await this.#batches.apply(commands).catch((error: unknown) => {
-        // It is unknown which commands were applied.
+        // The batch failed midway, so it is unknown which commands were applied. Discard the cached kernel state.
         this.#known = undefined
         throw error
       })
@@ -153,8 +153,8 @@ class SystemKernel implements Kernel {
   }
 
   /**
-   * Runs operations one at a time. Monitor lines are held back meanwhile, so that the echoes of own commands can be
-   * recognised.
+   * Runs operations one at a time. `ip monitor` events are buffered meanwhile, so that those caused by our own commands
+   * can be recognised.
    */
   #alone<Value>(work: () => Promise<Value>): Promise<Value> {
     const result = this.#turn.then(async () => {
@@ -185,8 +185,8 @@ class SystemKernel implements Kernel {
   }
 
   /**
-   * Whether a process may have cached this link's index, under its current or previous name. Container links change
-   * often, and must not restart the processes each time.
+   * Whether `ip -batch` or `bridge -batch` may have cached this link's index, under its current or previous name.
+   * Container links change often, and must not restart those processes each time.
    */
   #isRemembered({ device, index }: { readonly device: string; readonly index: number }): boolean {
     const before = this.#before?.state().links.find((link) => link.index === index)?.name

@@ -82,7 +82,7 @@ export const parseForwardingShow = (output: string): readonly ForwardingEntry[] 
     device === undefined || mac === undefined || remote === undefined ? [] : [{ device, mac, remote }],
   )
 
-/** The one answer of `ip -N -json route get`. */
+/** Parses the single route that `ip -N -json route get` prints. */
 export function parseRouteGet(output: string): RouteLookup | undefined {
   const [row] = parseRows('ip route get', routeSchema, output)
   return row?.dev === undefined
@@ -133,7 +133,7 @@ const types: Readonly<Record<string, string>> = {
   10: 'nat',
 }
 
-/** The name of a route's protocol; a number that has none stays. */
+/** Maps a route protocol number to its name, such as 2 to `kernel`. A number without a name is returned unchanged. */
 export const protocolName = (text: string): string => protocols[text] ?? text
 
 const scopeOf = (scope = 'global'): string | undefined =>

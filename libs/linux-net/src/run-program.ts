@@ -31,7 +31,7 @@ const environment = (): NodeJS.ProcessEnv => ({
 export function startProgram(words: readonly string[], { prefix = [] }: ProgramHost): ChildProcessWithoutNullStreams {
   const [program = '', ...args] = [...prefix, ...words]
   const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], env: environment() })
-  // A program that exits without reading its input says why on stderr.
+  // Ignore EPIPE on stdin: a program that exits without reading its input reports the reason on stderr.
   child.stdin.on('error', () => undefined)
   return child
 }

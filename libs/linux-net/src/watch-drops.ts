@@ -28,7 +28,7 @@ export async function watchDrops(host: ProgramHost, signal?: AbortSignal): Promi
   }
 }
 
-/** The totals since boot. */
+/** Reads the kernel's counts of dropped incoming packets since boot. */
 async function countDrops(host: ProgramHost, signal: AbortSignal | undefined): Promise<PacketDrops> {
   const names = ['UdpInCsumErrors', 'TcpInCsumErrors', 'TcpExtIPReversePathFilter']
   const { stdout, stderr } = await runProgram(['nstat', '-asz', ...names], host, { signal })

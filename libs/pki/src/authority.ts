@@ -219,7 +219,7 @@ async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
 }
 
 /**
- * A serial number of 126 random bits. It is unpredictable, and does not repeat after a depot is restored from a backup.
+ * A serial number of 126 random bits. It is unpredictable, and does not repeat after a CA is restored from a backup.
  */
 function newSerial(): string {
   const bytes = randomBytes(16)

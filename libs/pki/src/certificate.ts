@@ -26,7 +26,7 @@ export type Certificate = {
   readonly extensions: Extensions
   /** SHA-256 of the whole certificate, hexadecimal. */
   readonly fingerprint: string
-  /** The DER of both names: a certificate is matched to its issuer by these bytes. */
+  /** The DER of the subject and issuer names: a certificate is matched to its issuer by these bytes. */
   readonly encoded: { readonly subject: Buffer; readonly issuer: Buffer }
   /** OpenSSL's object. Node 20 crashes in its `keyUsage` and `toLegacyObject()` on some hostile certificates. */
   readonly x509: X509Certificate
@@ -45,7 +45,8 @@ export const readCertificates = (data: string | Uint8Array): readonly Certificat
 
 export function decodeCertificate(der: Buffer): Certificate {
   const pem = renderPem('CERTIFICATE', der)
-  // As PEM: given bytes, Node first searches them for a PEM block, which could be another certificate inside an extension.
+  // Pass PEM, not DER: Node first searches raw bytes for a PEM block, which could be another certificate inside an
+  // extension.
   const x509 = parseWithOpenssl(pem)
   const publicKey = usableKey(() => x509.publicKey)
   const [notBefore, notAfter] = [new Date(x509.validFrom), new Date(x509.validTo)]

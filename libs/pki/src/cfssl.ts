@@ -30,7 +30,7 @@ export type CfsslRequest = {
   readonly lifetimeMs?: number | undefined
 }
 
-/** @throws `pki/malformed`, `pki/weak-key` */
+/** Parses a cfssl `csr.json`. @throws `pki/malformed`, `pki/weak-key` */
 export function readCfsslRequest(json: string): CfsslRequest {
   const { CN, hosts, key, names, ca } = read(requestSchema, json, 'a request of cfssl')
   const attributes = [...(names ?? []), { CN }].flatMap((name) => Object.entries(name))
@@ -77,7 +77,7 @@ const answerSchema = v.object({ cert: text, key: text, csr: text })
 /** The output of `cfssl gencert` and `cfssl genkey`, as PEM texts. A missing field is an empty string. */
 export type CfsslOutput = { readonly cert: string; readonly key: string; readonly csr: string }
 
-/** @throws `pki/malformed` */
+/** Parses the JSON that `cfssl gencert` or `cfssl genkey` prints. @throws `pki/malformed` */
 export function readCfsslOutput(json: string): CfsslOutput {
   const answer = read(answerSchema, json, 'an answer of cfssl')
   if (answer.cert + answer.key + answer.csr === '') throw malformed('it has none of cert, key and csr')

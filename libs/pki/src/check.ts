@@ -79,8 +79,9 @@ function* buildChains(certificate: Certificate, options: CheckOptions): Generato
       if (!hasIssuerName(last, candidate)) continue
       if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
       if (signaturesLeft-- <= 0) return
-      // A link with a refused algorithm is followed unverified, so that `checkChain` reports the algorithm instead of
-      // "unknown authority".
+      // A certificate with a refused signature algorithm is chained unverified, so that `checkChain` reports the
+      // algorithm
+      // instead of "unknown authority".
       if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
       yield* extend([...chain, candidate], candidate)
     }
@@ -114,7 +115,7 @@ function* checkLeaf(certificate: Certificate, options: CheckOptions): Generator<
   }
 }
 
-/** @param chain the certificate, then its issuers up to the trust anchor */
+/** Yields the problems of one chain. @param chain the certificate, then its issuers up to the trust anchor */
 function* checkChain(chain: readonly Certificate[], options: CheckOptions): Generator<CertificateFinding> {
   const { purpose, revocationLists, now = new Date() } = options
   for (const [index, issuer] of chain.slice(1).entries()) {
@@ -125,7 +126,7 @@ function* checkChain(chain: readonly Certificate[], options: CheckOptions): Gene
       error(kind, `${subjectOf(issuer)} may not ${what}`, hint)
 
     yield* checkValidityAndKey(issuer, now)
-    // This finding must be an error: `buildChains` did not verify the signature of such a link.
+    // A refused signature algorithm must be an error, not a warning: `buildChains` did not verify such a signature.
     if (issued.signatureAlgorithm.scheme === undefined) {
       const message = `${subjectOf(issued)} is signed with ${issued.signatureAlgorithm.oid}, which is broken or rare`
       yield error('weak-signature', message, 'issue it again with SHA-256')

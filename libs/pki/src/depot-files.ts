@@ -1,4 +1,6 @@
-/** The directory of a depot. Files are written atomically, and a file with unsafe permissions is not read. */
+/**
+ * The directory of a CA's files (etcd-ca's "depot"). Writes are atomic, and a file with unsafe permissions is not read.
+ */
 
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -31,7 +33,7 @@ export class DepotFiles {
     })
   }
 
-  /** @throws `pki/exists` */
+  /** Writes a new file atomically. @throws `pki/exists` */
   async create(file: string, text: string, privacy: FilePrivacy = 'public'): Promise<void> {
     await this.#makeFolder()
     try {
@@ -72,7 +74,7 @@ export class DepotFiles {
     return Promise.all(files.map((file) => rm(this.path(file), { force: true })))
   }
 
-  /** @throws `pki/not-found`, `pki/unsafe-mode` */
+  /** Reads a file, after checking its permissions. @throws `pki/not-found`, `pki/unsafe-mode` */
   async read(file: string, privacy: FilePrivacy = 'public'): Promise<string> {
     const path = this.path(file)
     const handle = await open(path).catch((error: unknown) => {

@@ -48,7 +48,7 @@ export class Depot {
     this.#files = new DepotFiles(folder)
   }
 
-  /** @throws `pki/exists` */
+  /** Never overwrites an existing file. @throws `pki/exists` */
   async createAuthority(authority: Authority, passphrase?: Passphrase): Promise<void> {
     await this.#saveAuthority('ca', authority, passphrase)
     // etcd-ca keeps its next serial number here, and refuses a depot without the file. Our serial numbers are random.
@@ -60,7 +60,10 @@ export class Depot {
     return (await this.#files.list()).some((file) => file === 'ca.key' || file === 'ca.crt')
   }
 
-  /** @throws `pki/not-found`, `pki/unsafe-mode`, `pki/wrong-passphrase`, `pki/malformed` */
+  /**
+   * Reads the CA's certificate and private key. @throws `pki/not-found`, `pki/unsafe-mode`, `pki/wrong-passphrase`,
+   * `pki/malformed`
+   */
   readAuthority(passphrase?: Passphrase): Promise<Authority> {
     return this.#openAuthority('ca', passphrase)
   }
@@ -125,7 +128,7 @@ export class Depot {
     return await this.#files.read(filesOf(name).key, 'key')
   }
 
-  /** @throws `pki/exists` */
+  /** Never overwrites an existing file. @throws `pki/exists` */
   async createCertificate(name: string, certificate: Certificate): Promise<void> {
     const file = filesOf(name).certificate
     // The journal is written first, so that every certificate that was handed out can be revoked.
@@ -253,7 +256,7 @@ export class Depot {
     await this.#files.remove('ca.old.key')
   }
 
-  /** The steps are idempotent, so a call after a crash continues where the last one stopped. */
+  /** Makes the new CA's files the current ones. Each step is idempotent, so a call after a crash continues the work. */
   async #putNextInPlace(passphrase: Passphrase | undefined): Promise<void> {
     await this.#openAuthority('ca.next', passphrase)
     const files = await this.#files.list()

@@ -47,7 +47,7 @@ export type Extensions = {
   readonly extKeyUsage?: readonly string[] | undefined
   readonly subjectAltName: readonly AlternativeName[]
   readonly nameConstraints?: NameConstraints | undefined
-  /** Hexadecimal. */
+  /** The subject key identifier, in hexadecimal. */
   readonly subjectKeyId?: string | undefined
   /** Hexadecimal; the `subjectKeyId` of the issuer. */
   readonly authorityKeyId?: string | undefined
@@ -58,7 +58,7 @@ export type Extensions = {
   readonly unknownCritical: readonly string[]
 }
 
-/** @throws `pki/malformed` */
+/** Decodes the extensions of a certificate, CSR or CRL. @throws `pki/malformed` */
 export function decodeExtensions(list: asn1.Asn1 | undefined): Extensions {
   const found = new Map<string, { readonly value: Buffer; readonly isCritical: boolean }>()
   for (const entry of list === undefined ? [] : asn1.childrenOf(list)) {

@@ -34,7 +34,7 @@ export type RevocationList = {
   readonly thisUpdate: Date
   /** The time at which this CRL expires. */
   readonly nextUpdate: Date
-  /** By serial number, hexadecimal. */
+  /** The revoked certificates, by hexadecimal serial number. */
   readonly revoked: ReadonlyMap<string, Revocation>
   readonly encoded: { readonly issuer: Buffer; readonly signed: SignedData }
 }

@@ -5,7 +5,7 @@ import { malformed } from './errors.ts'
 import { isCheapToVerify } from './key.ts'
 
 export type SignatureAlgorithm = {
-  /** Dotted. */
+  /** The algorithm's OID in dotted notation. */
   readonly oid: string
   /** Undefined if the algorithm is not accepted: MD5 and SHA-1 signatures can be forged. */
   readonly scheme: SignatureScheme | undefined

@@ -26,7 +26,7 @@ export type CertificateTemplate = {
   readonly subjectKey: KeyObject
   readonly notBefore: Date
   readonly notAfter: Date
-  /** Absent: CA:FALSE. */
+  /** The basicConstraints of a CA certificate. If absent, the certificate gets CA:FALSE. */
   readonly basicConstraints?: CaConstraints | undefined
   readonly keyUsage: readonly KeyUsage[]
   readonly extKeyUsage?: readonly Purpose[] | undefined
@@ -36,7 +36,7 @@ export type CertificateTemplate = {
   readonly authorityKeyId: string
 }
 
-/** @returns DER */
+/** Builds the structure from the template, and signs it with the issuer's key. @returns DER */
 export async function generateCertificate(template: CertificateTemplate, serial: string, issuerKey: KeyObject) {
   const { basicConstraints, keyUsage, extKeyUsage, subjectAltName = [], nameConstraints } = template
   const subject = nameOf(template.subject)
@@ -66,7 +66,7 @@ export async function generateCertificate(template: CertificateTemplate, serial:
   return Buffer.from(certificate.rawData)
 }
 
-/** @param subject DER @returns DER */
+/** Builds and signs a PKCS#10 certificate request. @param subject DER @returns DER */
 export async function generateRequest(subject: Buffer, key: KeyObject, names: readonly AlternativeName[]) {
   const { signingAlgorithm, signingKey } = await signerOf(key)
   const publicKey = await webcrypto.subtle.importKey('spki', publicKeyDer(key), signingAlgorithm, true, ['verify'])
@@ -89,7 +89,7 @@ export type CrlTemplate = {
   readonly entries: readonly { readonly serial: string; readonly at: Date; readonly reasonCode: number }[]
 }
 
-/** @returns DER */
+/** Builds the structure from the template, and signs it with the issuer's key. @returns DER */
 export async function generateCrl(template: CrlTemplate, issuerKey: KeyObject): Promise<Buffer> {
   const crl = await x509.X509CrlGenerator.create({
     ...(await signerOf(issuerKey)),

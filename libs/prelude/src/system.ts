@@ -1,5 +1,6 @@
 /**
- * The real clock and random source. They have their own entry because the rest of the prelude is pure.
+ * The real clock and random source. They have their own entry point because the rest of the package has no side
+ * effects.
  * @packageDocumentation
  */
 export { systemClock, timerMsMax } from './system-clock.ts'

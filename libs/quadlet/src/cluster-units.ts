@@ -9,7 +9,9 @@ import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
 export type QuadletSet = {
-  /** The name of the set's directory on the machines: the local directory's name, or that of a single started file. */
+  /**
+   * The directory name on the machines for these files: the local directory's name, or that of a single started file.
+   */
   readonly name: string
   /** The Quadlet files, their drop-ins and plain units, with paths relative to the directory. */
   readonly files: readonly QuadletFile[]
@@ -75,7 +77,7 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
     ordered.add(service)
   }
   for (const service of all) if (only === undefined || service.path === only) visit(service.name)
-  // Also include the units that these start. `ordered` grows during the loop.
+  // Also include the units that the selected services start. `ordered` grows during the loop.
   for (const { text } of ordered) {
     const starts = optionsOfText(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
     for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit(name)
@@ -83,7 +85,9 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
   return [...ordered]
 }
 
-/** The relative paths below `place` that a service references. Spaces in them are escaped as `\x20`. */
+/**
+ * The paths that a service references, relative to the directory `place` on the machine. Spaces are escaped as `\x20`.
+ */
 const localPathsOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
     .split(place)
@@ -105,7 +109,7 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
 /**
  * Produces the cluster units and their problems. If there is an error, there are no units.
  *
- * @param found the local files that the draft listed, by relative path
+ * @param found the local files that `translateQuadletSet` listed, by relative path
  * @param cluster the existing units; a single file is placed with the existing volumes and networks that it uses
  */
 export function buildClusterUnits(
@@ -171,7 +175,8 @@ function colocate(
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
   const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
-  // For a single file, the unit that writes its files is destroyed with it, so that unit cannot be the leader.
+  // When a single file is started, the unit that ships its local files is destroyed with it, so it is no `MachineOf=`
+  // target.
   const free = units
     .filter(({ path }) => only === undefined || path !== undefined)
     .filter((unit) => !shared.includes(unit) || settingOf(cluster.get(unit.name), 'Global') !== 'true')

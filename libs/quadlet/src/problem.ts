@@ -12,7 +12,7 @@ export type QuadletErrorKind =
   | 'bad-value'
   /** A referenced file is not in the set. */
   | 'missing-file'
-  /** A file that this one needs was refused. */
+  /** A Quadlet file that this one references has an error, and so has no service. */
   | 'refused-file'
   /** Another file, or another folder in the cluster, makes a service of the same name. */
   | 'duplicate-service'

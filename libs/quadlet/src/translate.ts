@@ -153,7 +153,7 @@ function writeService(unit: Quadlet): void {
 function refuseUnknownKeys(unit: Quadlet, section: Section | undefined, known: readonly string[]): void {
   for (const line of section?.lines ?? []) {
     if (line.key === undefined || known.includes(line.key)) continue
-    // Suggestions are slow, and a file with this many errors is probably not a Quadlet file.
+    // "Did you mean" suggestions are slow, and a file with this many errors is probably not a Quadlet file.
     const near = unit.problems.size < 50 ? nearestWord(line.key, known) : undefined
     const remedy = near === undefined ? 'remove the line, or give the option as PodmanArgs=' : `write ${near}=`
     addError(unit, 'unknown-key', line, `[${section?.name}] has no key ${line.key}=`, remedy)

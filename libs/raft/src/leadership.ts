@@ -188,7 +188,7 @@ export class Leadership {
     if (isFirst) this.#reads.restart(this.#termStart, this.#round + 1)
   }
 
-  // Proposals
+  // Appending proposals to the leader's log
 
   offer(kind: 'command' | 'configuration', data: Uint8Array): Proposal {
     if (this.#members.get(this.#id) === undefined) return refused('not-a-member')

@@ -55,13 +55,16 @@ export type AppendRejected = InTerm & {
 export type Heartbeat = InTerm & { readonly type: 'heartbeat'; readonly commit: number; readonly round: number }
 export type HeartbeatReply = InTerm & { readonly type: 'heartbeat-reply'; readonly round: number }
 
-/** Dissertation §5.1. A transport that streams the state sends it along, and hands both over together. */
+/**
+ * The InstallSnapshot RPC (dissertation §5.1). A transport that streams the data delivers this message once all has
+ * arrived.
+ */
 export type InstallSnapshot = InTerm & { readonly type: 'install-snapshot'; readonly snapshot: Snapshot }
 
 /** Tells the target of a leadership transfer to start an election at once. Dissertation §3.10 */
 export type TimeoutNow = InTerm & { readonly type: 'timeout-now' }
 
-/** The answer to `forward-read`. */
+/** The leader's answer to a ReadIndex request that a follower forwarded. */
 export type ReadAnswer = InTerm & { readonly type: 'read-answer'; readonly read: number; readonly index: number }
 
 /** A proposal forwarded to the leader. It may be lost if the leader has changed. */

@@ -25,7 +25,7 @@ export class Progress {
   isDue = false
   /** The highest commit index sent to the follower. */
   commitSent = 0
-  /** The index of the snapshot that is on its way. */
+  /** The index of the snapshot that is being sent to the follower. */
   snapshotIndex = 0
   /** Whether the follower has responded since the last CheckQuorum. */
   isActive = false

@@ -10,11 +10,11 @@ import type { Snapshot } from './snapshot.ts'
 
 /** A write that the driver has not reported as durable yet. */
 type PendingWrite = {
-  /** The number of its `Ready`. */
+  /** The sequence number of the `Ready` batch that contained this write. */
   readonly number: number
   /** The last index of this write that has not been overwritten since. */
   upTo: number
-  /** The tick at which this write was handed out or, if later, the previous write finished. */
+  /** The tick at which this write was given to the caller or, if later, at which the previous write finished. */
   tick: number
 }
 
@@ -28,10 +28,10 @@ export class RaftLog {
   #baseTerm: number
   #entries: Entry[]
   #committed: number
-  /** The last index handed out for writing. */
+  /** The last index that a `Ready` has given to the caller to write to disk. */
   #written: number
   #durable: number
-  /** The last index handed out for applying. */
+  /** The last index that a `Ready` has given to the caller to apply. */
   #applying: number
   #applied: number
   readonly #writes: PendingWrite[] = []
@@ -130,7 +130,9 @@ export class RaftLog {
     this.#forgetWritesFrom(start)
   }
 
-  /** A write in progress must not mark the entries that replaced its own as durable (§1.5). */
+  /**
+   * After a truncation, a disk write that is still in progress must not mark the replacement entries as durable (§1.5).
+   */
   #forgetWritesFrom(start: number): void {
     this.#written = Math.min(this.#written, start - 1)
     this.#durable = Math.min(this.#durable, start - 1)

@@ -125,7 +125,7 @@ export class Raft {
     this.#restartElectionTimer()
   }
 
-  // Input
+  // Inputs: ticks, messages and proposals
 
   /** Advances the logical clock by one tick, such as 100 ms. Raft uses no other clock. */
   tick(): void {
@@ -259,7 +259,7 @@ export class Raft {
     this.#leadership?.snapshotEnded(member)
   }
 
-  // Terms
+  // Handling of messages from other terms
 
   /**
    * Handles a message from another term and returns whether to process it. A higher term usually makes us its follower.
@@ -446,7 +446,8 @@ export class Raft {
     const log = this.#log
     const isSameLog = log.termAt(commit) === commitTerm
     if (!isGranted && this.#isCampaigning && isSameLog && log.hasChange(log.committed, commit)) {
-      // We missed a committed membership change and are asking the wrong voters. There may be no leader to tell us.
+      // This candidate missed a committed membership change and asks the wrong voters, so it adopts the voter's commit
+      // index.
       log.commitTo(commit)
       this.#becomeFollower(this.#term, undefined)
     }
@@ -505,7 +506,7 @@ export class Raft {
     this.#outbox.sendAfterSync.push({ type, from: this.id, to, term, isGranted, commit, commitTerm })
   }
 
-  // The follower
+  // The follower's side of log replication
 
   /** Handles AppendEntries (§3.5, §3.6). */
   #handleAppendEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
@@ -563,7 +564,7 @@ export class Raft {
     for (const { read } of reads) this.#outbox.reads.push({ kind: 'failed', read })
   }
 
-  // Output
+  // Output: the `Ready` batches that the caller persists, sends and applies
 
   /**
    * Returns the pending work, or undefined if there is none. It may be called again before the previous `Ready` is

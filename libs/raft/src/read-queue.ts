@@ -18,7 +18,7 @@ export type WaitingRead = {
 const none: readonly WaitingRead[] = []
 
 export class ReadQueue {
-  /** In the order of arrival, so `round`, `index` and `tick` never fall. */
+  /** The pending reads in order of arrival, so their `round`, `index` and `tick` never decrease. */
   #waiting: WaitingRead[] = []
 
   add(read: WaitingRead): void {

@@ -1,4 +1,6 @@
-/** Validates a member's settings, and derives the cluster ID, entry 1 and the peer port from them. */
+/**
+ * Validates a member's settings, and derives the cluster ID, the bootstrap log entry and the peer listener from them.
+ */
 import { createHash } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
@@ -28,7 +30,7 @@ export type ClusterSettings = {
 
 export type ResolvedSettings = {
   readonly url: string
-  /** Like `founding`, used only if the log is new. */
+  /** The cluster ID. It is used only if the log is new. */
   readonly clusterId: string
   readonly founding: Uint8Array | null
   readonly peerPort: PeerPort
@@ -60,7 +62,7 @@ export function resolveSettings({
   const listed = all.map(({ id, url }) => ({ id, peerUrls: [url] }))
   return {
     url,
-    // Founders with different lists get different ids, and refuse each other.
+    // Initial members with different member lists derive different cluster IDs, and so reject each other.
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
     founding: joins === undefined ? encodeFounders(listed) : null,
     peerPort: {

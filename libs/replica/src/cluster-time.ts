@@ -1,4 +1,7 @@
-/** A member's estimate of the cluster time: it advances with the monotonic clock, and time-exchange.ts adjusts it. */
+/**
+ * A member's estimate of the cluster time, the clock that all members share for TTLs. It advances with the monotonic
+ * clock, and time-exchange.ts adjusts it.
+ */
 import type { Clock } from '@cluster/prelude'
 
 export interface ClusterTime {
@@ -11,7 +14,7 @@ export interface ClusterTime {
   follow(timeMs: number, withinMs: number): void
 }
 
-/** Smaller differences are not corrected. */
+/** A clock difference from the other members below this is not corrected. */
 const toleranceMs = 250
 
 /**
@@ -34,7 +37,8 @@ export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): 
     },
     notBefore,
     follow: (timeMs, withinMs) => {
-      // Corrects only by the provable error, so that a delayed answer never makes the time worse.
+      // Corrects only the difference that network delay cannot explain, so that a late answer never makes the clock
+      // worse.
       const ownMs = nowMs()
       const behindMs = Math.min(Math.max(ownMs, timeMs), timeMs + withinMs) - ownMs
       if (Math.abs(behindMs) <= toleranceMs) return

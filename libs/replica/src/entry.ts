@@ -1,4 +1,7 @@
-/** The data of a command entry: origin, proposal number, time and command. Format: docs/formats/entry.md. */
+/**
+ * The data of a command entry: proposer's process ID (origin), sequence number, time and command. See
+ * docs/formats/entry.md.
+ */
 import type { Configuration, Entry } from '@cluster/raft'
 import { ReplicaError } from './errors.ts'
 
@@ -26,10 +29,15 @@ export function nameOfKind(kind: number): Entry['kind'] | undefined {
   }
 }
 
-/** Origin (4 bytes), number (4), time (8, float), then the command. All little endian. */
+/**
+ * The header before a command: proposer's process ID (4 bytes), sequence number (4), time (8, float). All little
+ * endian.
+ */
 export const entryDataHeadBytes = 16
 
-/** Writes the head of an entry's data. `origin` and `number` are unsigned 32-bit numbers. */
+/**
+ * Writes the header of a command entry. `origin` (the proposer's process ID) and `number` are unsigned 32-bit numbers.
+ */
 export function writeEntryDataHead(
   view: DataView,
   offset: number,
@@ -48,7 +56,7 @@ export const originOfEntry = (view: DataView, offset: number): number => view.ge
 /** The proposal's sequence number within its process, from 0. */
 export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
 
-/** `numberOfEntry` without a `DataView`, which would cost an allocation per entry. */
+/** Reads the proposal's sequence number without a `DataView`, which would cost an allocation per entry. */
 export const proposalNumberOf = (data: Uint8Array): number =>
   ((data[4] ?? 0) | ((data[5] ?? 0) << 8) | ((data[6] ?? 0) << 16) | ((data[7] ?? 0) << 24)) >>> 0
 
@@ -57,7 +65,7 @@ export const timeOfEntry = (view: DataView, offset: number): number => view.getF
 
 const scratch = new DataView(new ArrayBuffer(8))
 
-/** `timeOfEntry` without allocating a `DataView` per entry. */
+/** Reads the proposal's time without allocating a `DataView` per entry. */
 export function proposalTimeOf(data: Uint8Array): number {
   for (let at = 0; at < 8; at += 1) scratch.setUint8(at, data[8 + at] ?? 0)
   return scratch.getFloat64(0, true)
@@ -73,13 +81,16 @@ export type SnapshotHead = {
   readonly timeMs: number
   /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined
-  /** See incarnation.ts. Null: no command was applied yet. Absent: the cluster gets one only when it is forced. */
+  /**
+   * The cluster's unique ID (incarnation.ts). Null: no command was applied yet. Absent: only `--force-new-cluster`
+   * assigns one.
+   */
   readonly incarnation?: string | null | undefined
 }
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
-/** The head as the first part of a snapshot. */
+/** Encodes the metadata as JSON, for the first chunk of a snapshot. */
 export const encodeSnapshotHead = (head: SnapshotHead): Uint8Array => utf8.encode.encode(JSON.stringify(head))
 
 /**

@@ -30,7 +30,7 @@ export type ReplicaErrorCode =
   | 'replica/quorum-at-risk'
   /** A forced new cluster was refused, because the other members still have a leader or a majority. */
   | 'replica/cluster-alive'
-  /** The file that makes a forced new cluster act once cannot be created or removed. */
+  /** The marker file that makes `--force-new-cluster` act only once cannot be created or removed. */
   | 'replica/force-marker'
 
 /** A failure of a member. Recognise it by its code. */
@@ -99,7 +99,7 @@ const refounded = (memberId: string, directory: string): ReplicaError =>
     },
   )
 
-/** The error with which an excluded member shuts down. */
+/** The error with which a member shuts down when its peers reject it: removed, log lost, or in a duplicate cluster. */
 export function exclusionError(why: Exclusion, memberId: string, directory: string): ReplicaError {
   if (why === 'removed') return refusedAsRemoved()
   return why === 'lost-log' ? lostLog(memberId, directory) : refounded(memberId, directory)

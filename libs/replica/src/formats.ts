@@ -1,5 +1,5 @@
 /**
- * The content of log entries and of the head of snapshots, for programs that read a data directory without opening it.
+ * The formats of log entries and of snapshot metadata, for programs that read a data directory without opening it.
  * @packageDocumentation
  */
 export {

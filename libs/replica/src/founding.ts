@@ -8,7 +8,9 @@ export type Founder = { readonly id: MemberId; readonly peerUrls: readonly strin
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
-/** Encodes the data of entry 1. It is empty for a single member, which registers itself after its start. */
+/**
+ * Encodes the initial members for the bootstrap entry. It is empty for a single member, which registers itself later.
+ */
 export const encodeFounders = (founders: readonly Founder[]): Uint8Array =>
   founders.length < 2 ? new Uint8Array(0) : utf8.encode.encode(JSON.stringify({ members: founders }))
 
@@ -19,7 +21,7 @@ export const decodeFounders = (data: Uint8Array): readonly Founder[] =>
 /** The configuration of a one-member cluster. */
 export const alone = (self: MemberId): Configuration => ({ ...emptyConfiguration, voters: [self] })
 
-/** The configuration after entry 1 in the log of `self`. */
+/** The Raft configuration that the bootstrap entry (index 1) establishes in the log of member `self`. */
 export function foundingConfiguration(data: Uint8Array, self: MemberId): Configuration {
   const ids = decodeFounders(data).map(({ id }) => id)
   return ids.length === 0 ? alone(self) : { ...emptyConfiguration, voters: ids.sort() }

@@ -7,16 +7,18 @@
 
 import { randomBytes } from 'node:crypto'
 
-/** The incarnation of a member's log, for `extra` in the identity of a new log. See transport/peer-logs.ts. */
+/** A random ID for a new log, by which peers notice that a member's disk was wiped. See transport/peer-logs.ts. */
 export const newLogIncarnation = (): string => randomBytes(8).toString('hex')
 
-/** The time of the first command in whole milliseconds, a dash, and its origin in hex. */
+/** A cluster's unique ID: the time of its first command in ms, a dash, and the proposer's random process ID in hex. */
 export const incarnationOf = (origin: number, timeMs: number): string => `${Math.floor(timeMs)}-${origin.toString(16)}`
 
-/** The incarnation of the founding, without the suffix of a forced new cluster. */
+/** The cluster's original unique ID, without the suffix that `--force-new-cluster` adds. */
 export const foundingOf = (incarnation: string): string => incarnation.replace(/\+.*/, '')
 
-/** The incarnation of the founding, a plus, and in hex the origin of the process that forces a new cluster. */
+/**
+ * The cluster's unique ID after `--force-new-cluster`: the original ID, a plus, and this process's random ID in hex.
+ */
 export const forkIncarnation = (incarnation: string | undefined, origin: number): string =>
   `${foundingOf(incarnation ?? incarnationOf(0, 0))}+${origin.toString(16)}`
 

@@ -10,8 +10,8 @@ export type MajorityClock = {
 const toleranceMs = 1000
 
 /**
- * An inconclusive result errs towards the past, because a time that is too early delays expiry, while one that is too
- * late deletes data.
+ * The time that a majority of the voters' clocks has reached. With missing readings it errs towards the past, because
+ * an early time only delays TTL expiry, while a late one deletes data.
  *
  * @param readingsMs at most one per voter, all relative to the same point in time
  * @returns undefined without the readings of a majority

@@ -17,12 +17,15 @@ export type MembershipChange =
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'remove'; readonly id: MemberId }
 
-/** A forced new cluster. Its entry is appended before Raft starts, and commits itself and all entries before it. */
+/**
+ * The log entry of `--force-new-cluster`. It is appended before Raft starts, and commits itself and all earlier
+ * entries.
+ */
 export type ForcedChange = {
   readonly kind: 'force'
   /** The only member from now on. */
   readonly id: MemberId
-  /** Its place in the member list before. A restored backup is `unlisted`, because it has a new ID. */
+  /** The member's status in the old member list. A restored backup is `unlisted`, because it has a new ID. */
   readonly was: 'member' | 'removed' | 'unlisted'
   readonly dropped: readonly MemberId[]
   readonly incarnation: string
@@ -31,7 +34,7 @@ export type ForcedChange = {
 /** The content of a configuration entry. */
 export type LoggedChange = MembershipChange | ForcedChange
 
-/** A change and the ticket by which its requester recognizes it. */
+/** A membership change and its request ID (ticket), by which the requester recognizes it in the log. */
 export type TicketedChange = {
   readonly ticket: string
   readonly change: LoggedChange
@@ -43,7 +46,9 @@ export type TicketedChange = {
   readonly isForced?: boolean | undefined
 }
 
-/** Raft never applies a forced change: it starts from the configuration after it. */
+/**
+ * Raft's kind for each change. That of `force` is never applied, because Raft starts from the configuration after it.
+ */
 const usualEffects = { add: 'add-learner', update: 'update', remove: 'remove', force: 'update' } as const
 const effectOf = (change: LoggedChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]

@@ -90,7 +90,7 @@ function checkStarted(change: MembershipChange, { members }: MembershipState): C
   return new ChangeRefused('too-few-started', change, 'the members that have started would be no majority', hint)
 }
 
-/** Removing a silent member or a learner is always allowed, because it cannot cost the quorum. */
+/** Checks that the reachable voters keep a quorum. Removing an unreachable member or a learner is always allowed. */
 function checkAnswering(change: MembershipChange, { voters, silent }: MembershipState): ChangeRefused | undefined {
   if (change.kind !== 'remove' || !voters.includes(change.id) || silent.includes(change.id)) return undefined
   const remaining = voters.filter((voter) => voter !== change.id)

@@ -32,7 +32,7 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   /** The directory for log and snapshots. It is created if its parent exists. Only one process can use it at a time. */
   readonly directory: string
   readonly machine: StateMachine<Command, Outcome>
-  /** Default: JSON. */
+  /** Encodes commands for the log. Default: JSON. */
   readonly codec?: Codec<Command> | undefined
   /**
    * Makes this member a one-member cluster with the data that it has. Use it only if the majority is permanently lost.

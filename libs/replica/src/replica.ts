@@ -14,7 +14,7 @@ export type ProposalFailure =
   | 'timeout-leader-lost'
   | 'timeout-connection-lost'
   | 'stopped'
-  /** The caller has gone: see `Caller`. */
+  /** The caller has cancelled the proposal, or has disconnected. */
   | 'aborted'
   /** The disk has no room left: nothing was written. */
   | 'no-space'
@@ -38,7 +38,7 @@ export type ReplicaStatus = {
   readonly hasRoom: boolean
   /** The current problems, one sentence each. They are also logged. */
   readonly problems: readonly string[]
-  /** The last entry after which a majority had the same hash of the state as this member; 0: none since its start. */
+  /** The last log index at which a majority had the same state hash as this member; 0 if none since it started. */
   readonly comparedIndex: number
   /** On the leader, the heartbeat statistics of each follower. Up to a second old. */
   readonly followers: Readonly<Record<string, FollowerMetrics>>

@@ -36,7 +36,7 @@ export interface StateMachine<Command, Outcome> {
 export type StateContent = {
   /** Increase it when the encoding changes. Only members with the same version are compared. */
   readonly version: number
-  /** Read under the same rules as `snapshot`, and may return the same parts. */
+  /** The state in chunks, for hashing. They are read like those of `snapshot`, and may be the same chunks. */
   readonly parts: () => Iterable<Uint8Array>
 }
 

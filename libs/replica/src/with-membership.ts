@@ -24,7 +24,7 @@ export type Member = {
 }
 
 export const envelopeKind = {
-  /** For the state machine. */
+  /** A command for the application's state machine. */
   command: 1,
   /** A member announces that it has started. The content is its `Member` as JSON. */
   started: 2,
@@ -32,7 +32,9 @@ export const envelopeKind = {
 
 export type Envelope = { readonly kind: number; readonly content: Uint8Array }
 
-/** The outcome of an envelope. Undefined if it was not a command for the state machine. */
+/**
+ * The result of applying a wrapped command. Undefined if it updated the member list instead of the application's state.
+ */
 export type EnvelopeOutcome<Outcome> = { readonly outcome: Outcome } | undefined
 
 export type WithMembership<Outcome> = {
@@ -119,7 +121,7 @@ export function withMembership<Command, Outcome>(
     *snapshot() {
       const parts = inner.snapshot()[Symbol.iterator]()
       try {
-        // Taken before the member list is yielded, so that both show the same entry.
+        // The state's first chunk is read before the member list is yielded, so that both reflect the same log index.
         let part = parts.next()
         yield jsonCodec.encode(listed)
         for (; part.done !== true; part = parts.next()) yield part.value

@@ -69,8 +69,9 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
     const entry = units.byName(name)
     if (entry !== undefined) restore(model, entry, machine)
   }
-  // Restore the review queue too. Units that were rolled back onto a lost machine stay queued, because they must leave
-  // it.
+  // Also restore the queue of units whose placement must be checked. Units that were rolled back onto a lost machine
+  // stay
+  // queued, because they must leave it.
   const stranded = [...review.members].filter(
     ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
   )
@@ -86,7 +87,7 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   return answer
 }
 
-/** Puts a unit back on its previous machine, in both the stored placement and the draft. */
+/** Puts a unit back on its previous machine, in the model's copy of the registry and in the plan under construction. */
 function restore(model: ClusterModel, entry: UnitEntry, machine: string | undefined): void {
   if (entry.storedMachine === machine) return
   // A unit whose stored machine is lost counts as pending.

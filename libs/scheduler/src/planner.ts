@@ -78,7 +78,10 @@ export function* createPlannerYielding(
 function plannerOn(model: ClusterModel, policy: Policy): Planner {
   const { machines, units, stored } = model
   let isReviewQueuePruned = true
-  /** Deferred until the next change, because a planner that is only queried never needs it. */
+  /**
+   * Pruning the queue of units to check is deferred until the next change: a planner that is only queried never needs
+   * it.
+   */
   const pruneOnce = (): void => {
     if (!isReviewQueuePruned) pruneReviewQueue(model)
     isReviewQueuePruned = true

@@ -82,7 +82,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly how: 'adopted' | 'created'
       readonly key: string
       readonly subnet: Subnet
-      /** Absent for a reservation, which never expires. */
+      /** The lease's TTL; absent for a reservation, which is a lease that never expires. */
       readonly ttlSeconds?: number | undefined
     }
   /** Final: no subnet could be acquired. */
@@ -108,7 +108,7 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
   readonly following: readonly AllocationStep<Listed>[]
   /** Deletions of obsolete leases, deferred until there is a new one. */
   readonly obsolete: readonly AllocationStep<Listed>[]
-  /** The created lease that the next list must confirm. */
+  /** The lease just created. The next listing of leases must confirm that no older lease overlaps it. */
   readonly unconfirmed?: Acquired
   readonly attempts: number
   readonly lost: readonly string[]
@@ -186,7 +186,7 @@ const settled = <Listed extends ListedLease>(
 function lastStep<Listed extends ListedLease>(outcome: AllocationPlan<Listed>['outcome']): AllocationStep<Listed> {
   switch (outcome.kind) {
     case 'adopt': {
-      // A reservation stays without a TTL.
+      // A reservation (a lease without a TTL) must not get a TTL when it is rewritten.
       const isReservation = outcome.lease.ttlSeconds === undefined
       return { ...outcome, ...(isReservation ? {} : { ttlSeconds: leaseTtlSeconds }) }
     }
@@ -236,7 +236,7 @@ function afterNoAnswer<Listed extends ListedLease>(
   return { ...allocation, step: failed('subnet/no-answer', text, 'check that the store runs and can be reached') }
 }
 
-/** Starts again with a list, after an exponential backoff with full jitter. */
+/** Retries the allocation from its first step, listing the leases, after an exponential backoff with full jitter. */
 function again<Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   reason: string,

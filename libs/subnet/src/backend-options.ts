@@ -12,7 +12,7 @@ export type VxlanOptions = {
   readonly type: 'vxlan'
   /** 0 to 2^24 - 1; the device is `flannel.VNI`. */
   readonly vni: number
-  /** 0: the kernel's default, 8472. */
+  /** The UDP port of the vxlan device; 0 selects the kernel's default, 8472. */
   readonly port: number
   readonly gbp: boolean
   /** Use plain routes instead of the tunnel for peers on the same link. */
@@ -90,7 +90,7 @@ function optionReader({ backend, backendType }: Pick<NetworkConfig, 'backend' | 
     }
   }
   const given = (name: string): JsonValue | undefined => {
-    // The last of several spellings counts; null counts as not given.
+    // Option names are case-insensitive, and the last duplicate wins. A null value counts as not set.
     const found = Object.entries(backend).findLast(
       ([key, value]) => foldGoName(key) === foldGoName(name) && value !== null,
     )

@@ -43,7 +43,7 @@ export type ProfileRules = {
   readonly needsNetwork: boolean
   readonly ipv6: boolean
   readonly nftables: boolean
-  /** Whether two of the error messages start with a lower-case letter. */
+  /** Whether this flannel release starts two of its validation messages with a lower-case letter. */
   readonly lowerCase: boolean
 }
 
@@ -85,7 +85,7 @@ const readAddress =
     return ok({ ...members, [family]: { ...members[family], [field]: value } })
   }
 
-/** Digits only, below 2^64; `null` changes nothing. */
+/** Parses a subnet length field, which must be a decimal integer below 2^64. `null` leaves the field unchanged. */
 const readLength =
   (family: 'ipv4' | 'ipv6'): Reader =>
   (members, text, name) => {
@@ -121,7 +121,7 @@ const ipv6Readers: typeof readers = {
 
 const nftablesReaders: typeof readers = { EnableNFTables: readSwitch('enableNftables') }
 
-/** Parses the fields that the profile knows, and ignores the others. */
+/** Parses the network configuration's fields that the selected flannel release knows, and ignores the others. */
 export function parseConfigFields(text: string, rules: ProfileRules): Result<ConfigFields, ConfigProblem> {
   if (text.length > configLengthMax) return badJson(`the configuration is longer than ${configLengthMax} characters`)
   const fault = findJsonFault(text)
@@ -149,7 +149,7 @@ export function parseConfigFields(text: string, rules: ProfileRules): Result<Con
 /** Longest text that is read as a configuration, in UTF-16 units. */
 export const configLengthMax = 2 ** 20
 
-/** At most this many unknown members are named. */
+/** The maximum number of unknown configuration fields that the warnings name. */
 const unknownNamedMax = 5
 
 const settingNames = Object.keys({ ...readers, ...ipv6Readers, ...nftablesReaders })

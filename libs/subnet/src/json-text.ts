@@ -8,7 +8,7 @@ import { foldGoName, type JsonValue } from '@cluster/go-text'
 export type JsonMember = {
   readonly name: string
   readonly text: string
-  /** Where it begins in the text of the object. */
+  /** The offset of this member in the JSON text of the object. */
   readonly at: number
 }
 

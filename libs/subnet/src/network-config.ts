@@ -42,7 +42,7 @@ export type NetworkConfig = {
   /** Present when IPv6 is enabled. */
   readonly ipv6?: Ipv6Config | undefined
   readonly enableNftables: boolean
-  /** As written, in any case; `udp` when Backend is absent, empty when it has no Type. */
+  /** `Backend.Type` as written, with its letter case kept; `udp` when Backend is absent, empty when it has no Type. */
   readonly backendType: string
   /** The members of Backend; empty when it is absent or null. */
   readonly backend: JsonObject

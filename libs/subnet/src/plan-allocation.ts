@@ -114,7 +114,7 @@ export const isOwnLease = ({ config, publicIp, publicIpv6 }: SubnetRequest, { at
     ? attributes.publicIp === publicIp && publicIp !== 0
     : publicIpv6 !== undefined && attributes.publicIpv6 === publicIpv6
 
-/** Whether the lease has the public address of a machine. */
+/** Whether the lease has an owner, that is, whether it contains a public IP address. */
 const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
@@ -165,7 +165,9 @@ export const findOlderOverlap = <Listed extends ListedLease>(
     (other) => (other.createdRevision ?? 0) <= createdRevision && subnetsOverlap(subnet, other.subnet),
   )
 
-/** Whether the subnet is one that the configuration gives out: its families, its length, its bounds. */
+/**
+ * Whether the network configuration allows this subnet: its address families, prefix length, SubnetMin and SubnetMax.
+ */
 export function fitsConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
   if ((v4 !== undefined) !== enableIpv4 || (v6 === undefined) !== (ipv6 === undefined)) return false
   const fits4 =

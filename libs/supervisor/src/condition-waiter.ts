@@ -1,4 +1,6 @@
-/** Waits until a condition holds, and checks it again whenever something happens. */
+/**
+ * Lets callers wait until a predicate is true. It is evaluated again at each call of `wake`, like a condition variable.
+ */
 import { timerMsMax } from '@cluster/prelude/system'
 
 export type ConditionWaiter = {

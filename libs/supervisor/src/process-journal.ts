@@ -11,7 +11,9 @@ import { type JournalEntry, requireManageableName, SystemdError } from '@cluster
 import * as v from 'valibot'
 import { parseJsonWith } from './best-effort.ts'
 
-/** Size at which `current` becomes `previous`: a unit keeps at least this much of its log and at most twice as much. */
+/**
+ * The size at which a unit's log file is rotated. A unit keeps at least this much of its log and at most twice as much.
+ */
 export const journalBytesMax = 1024 * 1024
 
 /** Longest message of one entry, as journald's LineMax=; longer lines become several. */
@@ -25,7 +27,7 @@ export const journalDirectory = (directory: string, unit: string): string => joi
 
 export type JournalWriter = { readonly write: (entry: JournalEntry) => void; readonly close: () => void }
 
-/** Opens the log of a unit for its one writer. */
+/** Opens a unit's log file for appending. Only one writer may have it open. */
 export function openJournalWriter(directory: string, unit: string, sizeBytesMax = journalBytesMax): JournalWriter {
   const folder = journalDirectory(directory, unit)
   const current = join(folder, 'current')
@@ -71,7 +73,7 @@ export function pruneJournals(directory: string, isLoaded: (unit: string) => boo
 }
 
 export type ProcessJournalQuery = {
-  /** The manager's directory. */
+  /** The supervisor's state directory, which holds the units' logs. */
   readonly directory: string
   readonly unit: string
   /** The number of most recent entries to return. Default: all. */

@@ -265,7 +265,8 @@ async function openConnection(options: OpenOptions & ConnectionEvents): Promise<
         { hint: `see ${logPath(directory)}: ${lastLine(logPath(directory))}` },
       )
     }
-    // A supervisor exits with 0 if another one holds the lock. That one may be about to exit, so start a new one.
+    // A new supervisor exits with 0 if another holds the directory lock. The holder may be about to exit, so spawn
+    // again.
     if (supervisor === undefined || supervisor.exitCode === 0) {
       supervisor = startSupervisor(directory, supervisorCommand, (why) => {
         failure = why

@@ -1,6 +1,6 @@
 /**
- * The supervisor as a program: locks its directory and serves managers on a socket. It ends when it is asked to, or
- * when it has neither a manager nor a unit, but never just because a manager ended.
+ * The supervisor daemon: locks its directory and serves clients (unit managers) on a Unix socket. It exits on request,
+ * or when it has neither a client nor a unit, but never just because a client disconnected.
  */
 
 import { once } from 'node:events'

@@ -20,7 +20,7 @@ const savedStateSchema = v.object({
     activeMs: v.number(),
     lastTriggerMs: v.optional(v.number()),
   }),
-  /** For timers, targets and slices. A service has its ID in `service`. */
+  /** The invocation ID of a timer, target or slice. A service's is in the `service` field. */
   invocationId: v.optional(v.string()),
   leaders: v.pipe(v.array(v.object({ pid: v.number(), startTicks: v.number() })), v.readonly()),
   /** Name of the program in the log. */

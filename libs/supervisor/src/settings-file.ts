@@ -1,4 +1,6 @@
-/** The last settings that a manager sent to its supervisor, for a supervisor that starts before there is a manager. */
+/**
+ * Persists the settings that a client (unit manager) last sent, so that a new supervisor has them before one connects.
+ */
 
 import { join } from 'node:path'
 import { writeFileAtomicSync } from '@cluster/fs'

@@ -43,9 +43,11 @@ export type Supervisor = {
   readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
   readonly unload: (name: string, timeoutMs: number) => Promise<void>
   readonly reload: () => Promise<void>
-  /** Queues a job; `list` says how it ended. */
+  /**
+   * Queues a systemd-style job, such as start or stop, for a unit. Its outcome appears in the unit's state from `list`.
+   */
   readonly ask: (name: string, kind: JobKind) => void
-  /** The times of the deadline are on the `bootMs` clock. */
+  /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
@@ -160,7 +162,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       unit.leftInactiveMs = memory.leftInactiveMs
       unit.enteredInactiveMs = memory.enteredInactiveMs
       await unit.run.adopt(memory)
-      // The fencing deadline was lost with the previous supervisor and may have passed.
+      // The deadline for stopping this at-most-one unit was lost with the previous supervisor and may have passed.
       fencer.setDeadline(unit.name, { stopAtMs: 0, killAtMs: 0 })
     }
     for (const { run } of units.values()) if ('resume' in run) run.resume()

@@ -34,7 +34,7 @@ import { createUnitLog, type UnitLog } from './unit-log.ts'
 
 export type Unit = {
   readonly name: string
-  /** The hash of the file on disk, which may be newer than `read`. */
+  /** The hash of the unit file on disk, which may be newer than the version loaded at the last daemon-reload. */
   fileHash?: string | undefined
   fileProblem?: string | undefined
   /** The result of the last reload; undefined before the first one. */
@@ -152,7 +152,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     if (hasEnded(is) && !hasEnded(was)) {
       const definition = definitionOf(name)
       const triggered = (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []
-      // `pull` logs its error, and no caller waits for these starts.
+      // Start the triggered units (`OnFailure=`, `OnSuccess=`). Errors are ignored here because `pull` has logged them.
       for (const next of triggered) orUndefined(() => pull(next, name))
       for (const { run } of units.values()) if ('unitEnded' in run) run.unitEnded(name)
     }

@@ -4,7 +4,9 @@ import type { UnitRuntime } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { parseJsonWith } from './best-effort.ts'
 
-/** Manager and supervisor must have the same version. Increment it whenever the messages or their meaning change. */
+/**
+ * The socket protocol's version, which the supervisor and its client must share. Increment it whenever messages change.
+ */
 export const protocolVersion = 5
 
 /** The length limit of a message, far above that of any real unit file. */
@@ -29,7 +31,7 @@ const requestSchema = v.object({
     v.object({ method: v.literal('load'), name: v.string(), unit: v.object({ text: v.string(), hash: v.string() }) }),
     v.object({ method: v.literal('unload'), name: v.string(), timeoutMs: v.number() }),
     v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit']), name: v.string() }),
-    // Sets the fencing deadline. Its times are on the `bootMs` clock.
+    // Sets when a unit must be stopped and killed so that it never runs on two machines. Times are ms since boot.
     v.object({
       method: v.literal('permit'),
       name: v.string(),

@@ -14,23 +14,25 @@ import type { AtMostOne } from '@cluster/unit-file'
 import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
 
 export type FencingGuards = {
-  /** Writes the guard's script and template unit. The caller must link the template into systemd. */
+  /**
+   * Writes the script and template unit of the guard service that enforces `AtMostOne=` deadlines. The caller links it.
+   */
   readonly install: () => { readonly name: string; readonly path: string }
   /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
   readonly define: (name: string, rules: AtMostOne | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Clears `wasInterrupted`. Called before the unit is started. */
+  /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
   readonly clear: (name: string) => void
   readonly stateOf: (name: string) => UnitRuntime['atMostOne']
 }
 
-/** Appends `BindsTo=` and `After=` on the unit's guard to its text. */
+/** Appends `BindsTo=` and `After=` on the unit's guard: a service that exits at the unit's fencing deadline. */
 export function withFencingGuard(name: string, text: string): string {
   const guard = `fleet-permit@${instanceOf(name)}.service`
   return `${text}${localAdditionMarker}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
 }
 
-/** The instance name of a unit's guard: readable, unique, and within systemd's length limit for any unit name. */
+/** The instance name of a unit's fencing guard service: readable, unique, and within systemd's length limit. */
 const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 

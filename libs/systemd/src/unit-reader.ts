@@ -36,7 +36,7 @@ export function createUnitReader(options: UnitReaderOptions) {
   const { units, connection, ownerOf, queued, settle, publish } = options
   const { property, ofUnit, ofType } = createPropertyReader(connection)
 
-  /** Full reads are serialized, so that no unit is referenced twice. */
+  /** Full reads are serialized, so that D-Bus `Ref` is not called twice for a unit. */
   let reading: Promise<unknown> = Promise.resolve()
   function serialized(work: () => Promise<void>): Promise<void> {
     const turn = reading.then(work)
@@ -78,7 +78,9 @@ export function createUnitReader(options: UnitReaderOptions) {
     )
   }
 
-  /** References the unit. Returns false if systemd rejects the call. */
+  /**
+   * Calls D-Bus `Ref`, so that systemd does not garbage-collect the unit. Returns false if systemd rejects the call.
+   */
   async function hold(unit: WatchedUnit, bus: BusConnection): Promise<boolean> {
     try {
       await refUnit(bus, unit.name)

@@ -46,7 +46,7 @@ export type TestMachineOptions = {
   readonly index: number
   readonly metadata?: Readonly<Record<string, string>> | undefined
   readonly config?: FleetConfig | undefined
-  /** Default: a new one. Pass another machine's to run two daemons on one systemd. */
+  /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
   readonly systemd?: FakeSystemd | undefined
   /** Further ports of fleetd, such as `audit` or `readLog`. */
   readonly ports?: Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'meter' | 'readLog' | 'store'>> | undefined

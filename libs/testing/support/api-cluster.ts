@@ -32,7 +32,7 @@ export type Answer = {
   readonly json: Json
   readonly text: string
 }
-// Bodies of answers are looked into freely in tests.
+// A loosely typed JSON response body, so that tests can read any field.
 export type Json = Readonly<Record<string, unknown>>
 
 export const idOf = testing.testMachineId
@@ -71,7 +71,7 @@ export async function startCluster({
   return cluster
 }
 
-/** By default a voter that has caught up with the leader. */
+/** A member of the store for tests; by default a voter that has caught up with the leader. */
 export const storeMember = (id: string, more: Partial<FleetStoreMember> = {}): FleetStoreMember => ({
   id,
   name: `node-${id}`,
@@ -156,7 +156,7 @@ export async function readAnswer({ status, headers = [], body = '' }: HttpRespon
   }
 }
 
-/** `Section.Name=Value` lines in short: `[Section]` headers and assignments. */
+/** Converts the text of a unit file to the API's list of options (section, name, value). */
 export function optionsOf(text: string): readonly { section: string; name: string; value: string }[] {
   let section = ''
   return text.split('\n').flatMap((line) => {

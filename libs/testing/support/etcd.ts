@@ -10,8 +10,8 @@ import { freePort } from './free-port.ts'
 const binary = process.env['CLUSTER_ETCD'] ?? 'etcd'
 
 /**
- * Why tests with a real etcd are left out, or `undefined` when they are not. An etcd that was named on purpose
- * (`CLUSTER_ETCD`) but does not run is a failure, not a reason.
+ * Why tests with a real etcd are skipped, or `undefined` if they run. If `CLUSTER_ETCD` names a binary that does not
+ * run, the tests fail instead of being skipped.
  */
 export function whyWithoutEtcd(): string | undefined {
   if (process.env['CLUSTER_ETCD'] !== undefined) return undefined

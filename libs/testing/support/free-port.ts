@@ -1,9 +1,9 @@
-/** Ports for programs that must be told theirs before they start. */
+/** Finds free TCP ports for test programs that need their port number before they start. */
 import { createServer, type ListenOptions, type Server } from 'node:net'
 
-/** Below those that the kernel hands out by itself, so that no connection takes one between the look and the use. */
+/** A range below the kernel's ephemeral ports, so that no outgoing connection takes a port between check and use. */
 const [first, count] = [10_000, 22_000]
-/** Processes that run side by side have neighbouring numbers; each begins at a place of its own. */
+/** Parallel test processes have neighbouring PIDs; each starts its search at a different port. */
 let next = process.pid * 64
 
 /** A port that nobody listens on at the address, and that no process has been given before. */
@@ -16,11 +16,11 @@ export async function freePort(address = '127.0.0.1'): Promise<number> {
   throw new Error(`no port from ${first} to ${first + count - 1} is free on ${address}`)
 }
 
-/** The first of three in a row, as `fleetctl cluster init` takes them. */
+/** The first of three consecutive free ports, as `fleetctl cluster init` needs them. */
 export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
   for (let tries = 0; tries < count; tries += 1) {
     const port = first + ((next + 1) % count)
-    // Taken at once: others may look for theirs meanwhile.
+    // Reserve all three before awaiting, because other callers may search for ports meanwhile.
     next += 3
     const areFree = await Promise.all([port, port + 1, port + 2].map((one) => isFree(one, address)))
     if (areFree.every((one) => one)) return port
@@ -29,15 +29,16 @@ export async function threeFreePorts(address = '127.0.0.1'): Promise<number> {
 }
 
 async function isFree(port: number, host: string): Promise<boolean> {
-  // Recorded scripts name these as ports on which nobody listens.
+  // Skip these ports: recorded test scripts expect connections to them to be refused.
   if (port >= 21_990 && port <= 21_999) return false
-  // Seconds may pass until a program listens. This name keeps other tests off the port for as long as this process lives.
+  // A program may take seconds to listen. An abstract Unix socket reserves the port against other tests until this
+  // process exits.
   if (process.platform === 'linux' && !(await listen({ path: `\0cluster-test-port-${port}` }))?.unref()) return false
   const server = await listen({ port, host })
   return server !== undefined && new Promise((resolve) => server.close(() => resolve(true)))
 }
 
-/** Undefined: somebody else listens there. */
+/** Listens on the address; undefined if it is in use. */
 function listen(where: ListenOptions): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer()

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 
-/** Marked blocks of a document in `docs`: `procedure:backup` → its text. */
+/** Extracts the marked blocks of a document in `docs`, as a map from marker (`procedure:backup`) to text. */
 export function blocksOf(document: string): ReadonlyMap<string, string> {
   const text = readFileSync(new URL(`../../../docs/${document}`, import.meta.url), 'utf8')
   const found = text.matchAll(/^```\w+ (\S+:\S+)\n(.*?)^```$/gms)

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 
 const { testPath } = expect.getState()
-// Loading fast-check for the other files would add half a minute to a run.
+// Set the seed only for test files that use fast-check; loading it for all would add half a minute to a run.
 if (process.env['CI'] && testPath !== undefined && readFileSync(testPath, 'utf8').includes("from 'fast-check'")) {
   const { configureGlobal } = await import('fast-check')
   configureGlobal({ seed: 1 })

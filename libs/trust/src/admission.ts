@@ -21,7 +21,7 @@ export type AdmissionRequest = {
   readonly now?: Date | undefined
 }
 
-/** @throws `pki/not-allowed`, `pki/malformed` */
+/** Checks a joining machine's token and CSR, and issues its certificate. @throws `pki/not-allowed`, `pki/malformed` */
 export async function admitMachine(signer: Authority, ledger: Ledger, input: AdmissionRequest): Promise<Certificate> {
   const { secret, machine, names, lifetimeMs, now = new Date() } = input
   const claims = verifyJoinSecret(signer, secret)
@@ -40,7 +40,8 @@ export async function admitMachine(signer: Authority, ledger: Ledger, input: Adm
       `if it was installed anew, revoke it, and ${replace}`,
     )
   const keyIds = (await ledger.issuedTo(machine)).map(subjectKeyIdOf)
-  // The current key may also use an unbound token, or repeat the bound token with which it joined.
+  // A machine that rejoins with its current key may use a token not tied to its ID, or reuse the one with which it
+  // joined.
   const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
   if (!acceptedHistories.some((history) => claims.binding === tokenBinding(machine, history))) {
     throw claims.binding === undefined
@@ -52,7 +53,10 @@ export async function admitMachine(signer: Authority, ledger: Ledger, input: Adm
   )
 }
 
-/** A hash of a machine ID and all keys that have had it. It changes when a new key joins, so a bound token works for one key. */
+/**
+ * Ties a join token to a machine ID: a hash of the ID and all its keys so far. A new key changes it, which ends the
+ * token.
+ */
 export function tokenBinding(machine: string, keyIds: readonly string[]): string | undefined {
   if (keyIds.length === 0) return undefined
   const text = [machine, ...new Set(keyIds.toSorted())].join()

@@ -19,7 +19,10 @@ export type AgentGateOptions = {
 /** Returns the rule that denies a request, or undefined to allow it. `valueAt` reads the store. */
 type Authorize = (request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined
 
-/** The `gate` option of `@cluster/kv-server`. It returns undefined for clients that are not agents. */
+/**
+ * Creates the store's per-client authorization hook (`gate` of `@cluster/kv-server`). It returns undefined for
+ * non-agents.
+ */
 export function createAgentGate({ rights, fleetPrefix, overlayPrefix, clock, audit }: AgentGateOptions) {
   const fleet = byteStringOf(fleetPrefix)
   const quota = createAgentQuota()

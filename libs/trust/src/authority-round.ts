@@ -9,7 +9,7 @@ import type { ClusterAuthority, MachineReport } from './cluster-authority.ts'
 /** The store through which certificates, CRLs and the trust bundle are distributed. */
 export type TrustStore = {
   readonly kv: Kv
-  /** This library owns the keys below it. */
+  /** The key prefix in the store below which certificates, CRLs and the trust bundle are kept. */
   readonly prefix: Key
   /** Whether a machine is currently in the cluster. Only such machines get renewed certificates. */
   readonly isPresent: (machine: string, signal: AbortSignal) => Promise<boolean>
@@ -23,18 +23,23 @@ export type AuthorityRoundOptions = TrustStore & {
   readonly signal: AbortSignal
 }
 
-/** How often the machines' reports are read. During a rotation they are read in every round. */
+/** How often the CA reads which certificates the machines use. During a CA rotation it reads them on every pass. */
 const importIntervalMs = 60_000
-/** Delay before the next rotation step. A machine reports its files, and its listeners and connections reload them a little later. */
+/**
+ * Delay before the next CA rotation step: a machine reports new certificate files shortly before its TLS listeners
+ * reload them.
+ */
 const settleMs = 5000
 
-/** Returns the round. Its arguments are the published updates and the CRLs that this machine holds. */
+/**
+ * Returns the function that runs one reconcile pass of the CA, given the updates in the store and this machine's CRLs.
+ */
 export function createAuthorityRound(options: AuthorityRoundOptions) {
   const { authority, kv, prefix, isPresent, lifetimeMs, clock, log, signal } = options
   const keys = trustKeysOf(prefix)
   const now = (): Date => new Date(clock.nowMs())
   let reports: ReadonlyMap<string, MachineReport> = new Map()
-  /** Serial numbers of the certificates that were published since the reports were read. */
+  /** Serial numbers of the renewed certificates that were published since the machines' reports were last read. */
   const sent = new Set<string>()
   let importedAtMs = Number.NEGATIVE_INFINITY
   let readySinceMs: number | undefined

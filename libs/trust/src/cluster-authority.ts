@@ -40,7 +40,7 @@ export type MachineReport = { readonly certificate: Certificate; readonly author
 export type ClusterRotation = {
   /** `prepare`: machines add the new CA. `sign`: they get certificates from it. Then the old CA is removed. */
   readonly step: 'prepare' | 'sign'
-  /** The last result of `recordPendingMachines`. */
+  /** The machines that have yet to complete this rotation step, as last saved by `recordPendingMachines`. */
   readonly pending: readonly string[]
 }
 
@@ -86,7 +86,9 @@ export type ClusterAuthority = {
   readonly beginRotation: () => Promise<void>
   /** Reloads the CAs, and returns the state of the rotation. Undefined if none is in progress. */
   readonly rotation: () => Promise<ClusterRotation | undefined>
-  /** Returns the machines that the next step would lock out, and stores them for `rotation`. */
+  /**
+   * Returns the machines that the next CA rotation step would lock out, and saves the list for `rotation()` to report.
+   */
   readonly recordPendingMachines: (reports: ReadonlyMap<string, MachineReport>, now: Date) => Promise<readonly string[]>
   /** Takes the next step of the rotation. Only one process may call this. */
   readonly advanceRotation: () => Promise<void>
@@ -173,7 +175,9 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
   }
 }
 
-/** Size limit of a report: three times the usual size. It bounds the parsing work that one machine can cause. */
+/**
+ * Size limit of the PEM in which a machine reports its certificates: three times the usual size, to bound parsing work.
+ */
 const reportLengthMax = 8192
 
 async function importReports(texts: ReadonlyMap<string, string>, ledger: Ledger, signer: Certificate) {
@@ -184,12 +188,13 @@ async function importReports(texts: ReadonlyMap<string, string>, ledger: Ledger,
     if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineIdOf(certificate) !== machine)
       continue
     if (!serials.has(certificate.serial)) {
-      // Only the current signer counts, so a stolen old CA key cannot add machines once the new CA signs.
+      // Accept only certificates of the CA that signs now, so that a stolen old CA key cannot add machines after a
+      // rotation.
       if (!isIssuedBy(certificate, signer)) continue
       await ledger.add(certificate)
     }
     reports.set(machine, { certificate, authorities })
-    // A thousand reports take seconds, so yield to the event loop between them.
+    // Verifying the certificates of a thousand machines takes seconds, so yield to the event loop between them.
     await setImmediate()
   }
   return reports

@@ -27,7 +27,7 @@ export type CaGenerations = {
   readonly trustBundle: string | undefined
 }
 
-/** @throws `pki/not-found`, `pki/unsafe-mode` */
+/** Reads the current CA and, during a rotation, the other one. @throws `pki/not-found`, `pki/unsafe-mode` */
 export async function readGenerations(root: Directory, cached?: CaGenerations): Promise<CaGenerations> {
   const names = (await root.list()).filter((name) => /\.(crt|signs)$/.test(name))
   const stamp = names.join()
@@ -47,7 +47,7 @@ export async function readGenerations(root: Directory, cached?: CaGenerations): 
   return { stamp, oldest, all, certificates, signer, next, trustBundle }
 }
 
-/** @throws `pki/exists` */
+/** Creates the key and certificate of the CA with this generation number. @throws `pki/exists` */
 export async function createGeneration(root: Directory, generation: number): Promise<void> {
   const name = fileNameOf(generation)
   // The key is written first, because the CA exists as soon as its certificate does. A key left by a crash is reused.

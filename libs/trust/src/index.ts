@@ -17,14 +17,14 @@ export type { MachineCertificate } from './ledger.ts'
 export { waitForRevocation } from './revocation.ts'
 export { type RotationEvent, type RotationOptions, rotateClusterAuthority } from './rotation.ts'
 
-// Joining.
+// Joining a machine to the cluster with a token.
 
 export { joinCluster } from './join-client.ts'
 export type { JoinRequest, JoinResponse } from './join-protocol.ts'
 export { createJoinHandler, type JoinHandlerOptions } from './join-server.ts'
 export { type JoinToken, readJoinToken } from './token.ts'
 
-// Running on a machine.
+// What fleetd runs on each machine: certificate renewal and the authorization of agents.
 
 export { type AgentGateOptions, createAgentGate } from './agent-gate.ts'
 export type { TrustStore } from './authority-round.ts'

@@ -14,7 +14,9 @@ export type MachineCertificate = {
 
 export type Ledger = ReturnType<typeof createLedger>
 
-/** @param authorities returns the current CAs, oldest first */
+/**
+ * Creates the record of issued certificates and revoked keys. @param authorities returns the current CAs, oldest first
+ */
 export function createLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
   /** By file name. Certificates are immutable, so each file is parsed once. */
   const cache = new Map<string, Certificate>()
@@ -30,7 +32,7 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
     new Set((await storage.revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
 
   return {
-    /** Oldest first. */
+    /** Lists the issued certificates, oldest first. */
     issued,
     revokedKeyIds,
     issuedTo: async (machine: string): Promise<readonly Certificate[]> =>

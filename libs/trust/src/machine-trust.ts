@@ -28,12 +28,12 @@ export type MachineTrust = {
 /** Untrusted texts from the store. A part that cannot be parsed is ignored. */
 export type TrustUpdate = {
   readonly certificate?: string | undefined
-  /** As returned by `ClusterAuthority.trustBundle`. */
+  /** The signed list of CAs to trust, as returned by `ClusterAuthority.trustBundle`. */
   readonly trustBundle?: string | undefined
   readonly revocationLists?: string | undefined
 }
 
-/** @throws `pki/malformed` */
+/** Reads and parses the machine's certificate, trusted CAs and CRLs. @throws `pki/malformed` */
 export const readMachineTrust = async (storage: MachineStorage): Promise<MachineTrust> => ({
   certificate: readCertificate(await storage.read('certificate')),
   authorities: readCertificates(await storage.read('authorities')),

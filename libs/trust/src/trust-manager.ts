@@ -12,9 +12,14 @@ import type { ClusterAuthority } from './cluster-authority.ts'
 import { applyTrustUpdate, type MachineTrust, readMachineTrust, type TrustUpdate } from './machine-trust.ts'
 import type { MachineStorage } from './storage.ts'
 
-/** Interval of the CA's round, and of retries. It keeps the promise that a revoked machine is out within five seconds. */
+/**
+ * Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within five seconds.
+ */
 const busyIntervalMs = 1000
-/** Interval on other machines. An update wakes them at once; without one, only the expiry warning can change. */
+/**
+ * Loop interval on machines without the CA. A store update wakes them at once; otherwise only the expiry warning can
+ * change.
+ */
 const idleIntervalMs = 60_000
 
 export type TrustManagerOptions = {
@@ -46,7 +51,7 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
   const now = (): Date => new Date(clock.nowMs())
   const warnOfExpiry = createExpiryWarning(clock, log)
 
-  /** Reads the storage each time, because "fleetctl cluster join" also writes it. */
+  /** Reread the credential files each time, because "fleetctl cluster join" also writes them. */
   const apply = async (update: TrustUpdate): Promise<MachineTrust> => {
     const held = await readMachineTrust(storage)
     // The CA's machine renews locally: after a long downtime, the store would refuse its expired certificate.
@@ -91,7 +96,10 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
       const keys = trustKeysOf(store.prefix)
       const authorityRound = authority && createAuthorityRound({ ...store, authority, lifetimeMs, clock, log, signal })
       const trigger = createTrigger(clock)
-      /** Undefined until the first read. The CA must not publish before it: the store may hold a newer CRL. */
+      /**
+       * The CA's updates in the store; undefined until first read. The CA must not publish before that: there may be a
+       * newer CRL.
+       */
       let published: ReadonlyMap<Key, KvEntry> | undefined
       let lastReport = ''
 
@@ -121,7 +129,8 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
         for await (const update of follow(kv, keys.updates, { signal, clock, random, log })) {
           if (update.kind !== 'view') continue
           published = update.entries
-          // Report again after a resync: the store may have been restored from a backup.
+          // Publish this machine's certificates again after a watch resync: the store may have been restored from a
+          // backup.
           if (update.resync) lastReport = ''
           if (update.resync || relevant.some((key) => update.changedKeys.has(key))) trigger.notify()
         }
@@ -131,7 +140,10 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
   }
 }
 
-/** The order of the writes keeps the three parts consistent after each one: listeners reload at any time, and the power may fail. */
+/**
+ * Writes certificate, CAs and CRLs in an order that keeps them consistent: listeners reload at any time, and power may
+ * fail.
+ */
 async function writeChanges(storage: MachineStorage, held: MachineTrust, next: MachineTrust, log: Logger) {
   const { certificate, authorities, revocationLists } = next
   if (certificate !== held.certificate) {

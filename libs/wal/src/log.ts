@@ -171,7 +171,8 @@ export class DurableLog implements Log {
     this.#ensureUsable()
     if (!this.#isDirty) return
     this.#flush()
-    // Under constant load `maintain` never runs, so preallocate the spare in step with the use of the current segment.
+    // Under constant load the idle-time `maintain` never runs, so preallocate the next segment as the current one
+    // fills.
     const used = this.#offset / this.#info.sizeBytes
     const due = this.#older.length === 0 ? used : 2 * used - 1
     if (this.#spare.progress < due && this.#hasRoomForSpare()) this.#fillSpare(due)
@@ -188,11 +189,12 @@ export class DurableLog implements Log {
     const snapshotPath = join(snapshotDirectory(this.#deps.directory), snapshotName(snapshot))
     const isThere = this.#deps.disk.stat(snapshotPath) !== undefined
     const leads = this.#terms.matchesSnapshot(snapshot)
-    // Newer snapshots have already replaced this one while the disk was slow. Their own `release` follows.
+    // This snapshot's file was already deleted in favour of newer ones. Skip it; `release` will be called for those.
     if (leads && !isThere && this.#hasSnapshotAfter(snapshot.index)) return
     assert(isThere, `the snapshot ${snapshotPath} is there before its release`)
     this.#hasAppended = true
-    // The snapshot file is durable. If the log matches it, the record is optional, so purge first to make room for it.
+    // If the log already contains the snapshot's entry, its snapshot record is optional, so purge old segments first to
+    // make room.
     if (leads) this.#purge(keepAfterIndex)
     if (!this.#fits(snapshotRecordBytes)) {
       try {
@@ -225,7 +227,8 @@ export class DurableLog implements Log {
   maintain(): boolean {
     this.#ensureUsable()
     const isMarkWaiting = this.#writeSyncedMark()
-    // An older segment will probably be recycled soon, and zero-filling another one would double the writes.
+    // Delay preallocating the next segment while an old one may be recycled, because zero-filling would double the
+    // writes.
     const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
     this.#fillSpare(0)
@@ -356,7 +359,10 @@ export class DurableLog implements Log {
     this.#deps.onSync(this.#lastSyncMs - startMs)
   }
 
-  /** Writes a "synced" record once the log is idle. Returns true while that record is still to be written. */
+  /**
+   * When the log is idle, writes a "synced" record, which marks all earlier ones as durable. Returns true while it is
+   * pending.
+   */
   #writeSyncedMark(): boolean {
     if (!this.#isMarkDue || this.#isDirty) return false
     if (this.#deps.monotonicMs() - this.#lastSyncMs < markAfterIdleMs) return true
@@ -365,7 +371,7 @@ export class DurableLog implements Log {
     this.#buffer.begin(this.#seed, this.#sequence, this.#place)
     this.#buffer.addSynced()
     this.#writeBatch()
-    // The mark need not be durable; the next flush includes it.
+    // The "synced" record need not be durable itself; the next flush includes it.
     this.#isDirty = false
     return false
   }
@@ -378,7 +384,10 @@ export class DurableLog implements Log {
     if (!this.#fillSpare(1)) throw this.#noSpace(this.#deps.segmentSizeBytes)
   }
 
-  /** Fills the spare up to `progress`, by one slice at least; false when the disk had no room for it. */
+  /**
+   * Zero-fills the preallocated next segment up to the fraction `progress`, by one chunk at least; false if the disk is
+   * full.
+   */
   #fillSpare(progress: number): boolean {
     try {
       this.#spare.fillTo(progress)
@@ -395,9 +404,9 @@ export class DurableLog implements Log {
     return this.#room.freeBytes >= this.#spare.missingBytes + this.#deps.segmentSizeBytes
   }
 
-  /** Closes the current segment, and continues in the spare. */
+  /** Closes the current segment, and continues in the preallocated next one. */
   #cut(): void {
-    // Flush even if only a mark is pending: a finished segment must have no gaps.
+    // Flush even if only a "synced" record is pending: a finished segment must have no gaps.
     if (this.#place > 0) this.#flush()
     try {
       const spare = this.#spare.take()

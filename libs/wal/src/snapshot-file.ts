@@ -104,7 +104,7 @@ export function* readSnapshotFile(): Generator<SnapshotReaderStep, SnapshotVerif
   const version = header[7] ?? 0
   if (!holds && !(version > snapshotVersion)) return damaged(0, 'the header fails its checksum')
   if (version !== snapshotVersion) {
-    // If the checksum passes with our version in place, the version byte is corrupt, not newer.
+    // If the checksum matches once our own format version is substituted, the version byte is corrupt, not newer.
     header[7] = snapshotVersion
     return crc32(header, 0, 28, 0) === seed
       ? damaged(7, 'the version in the header is damaged')

@@ -92,7 +92,7 @@ export class SpareSegment {
     return true
   }
 
-  /** Opens the spare file for use as a segment, which leaves no spare. */
+  /** Opens the preallocated file for use as the next segment. A new spare must then be prepared. */
   take(): { readonly file: DiskFile; readonly path: string; readonly isRecycled: boolean } {
     const isRecycled = this.#state.kind === 'ready' && this.#state.isRecycled
     const file = this.#disk.open(this.#path, 'write')
@@ -136,7 +136,7 @@ export class SpareSegment {
     } finally {
       file.close()
     }
-    // A recycled spare still starts with its old first record.
+    // A recycled segment file still starts with its old first record, whereas a new one starts with zeros.
     return { kind: 'ready', isRecycled: readFormatVersion(start, 0) !== undefined || start.some((byte) => byte !== 0) }
   }
 }

@@ -25,7 +25,10 @@ import {
 
 /** What is wrong with a segment, and where. */
 export type SegmentProblem =
-  /** The last write, from `offset` to `endOffset`, is incomplete: torn, or damaged before a mark followed it. */
+  /**
+   * The last write, from `offset` to `endOffset`, is incomplete: torn, or damaged before a "synced" record confirmed
+   * it.
+   */
   | { readonly kind: 'torn'; readonly offset: number; readonly endOffset: number }
   | { readonly kind: 'corrupt'; readonly offset: number; readonly what: string }
   | { readonly kind: 'newer-version'; readonly offset: number; readonly what: string }
@@ -127,7 +130,7 @@ function newerVersionAt(bytes: Buffer, at: number): SegmentProblem | undefined {
 function classifyStart(bytes: Buffer): SegmentProblem {
   const newer = newerVersionAt(bytes, 0)
   if (newer !== undefined) {
-    // If the checksum passes with our version in place, the version byte is corrupt, not newer.
+    // If the checksum matches once our own format version is substituted, the version byte is corrupt, not newer.
     const repaired = Buffer.from(bytes.subarray(0, headerBytes))
     repaired[3] = formatVersion
     if (readHeader(repaired, toDataView(repaired), 0, 0) === undefined) return newer

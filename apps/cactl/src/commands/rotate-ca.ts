@@ -3,7 +3,7 @@ import { createAuthority } from '@cluster/pki'
 import { newCaCommonName } from '../arguments.ts'
 import { type Context, command } from '../context.ts'
 
-/** The instructions for the operator in each state. Following them in order keeps all machines connected. */
+/** The operator's next steps in each state of a CA rotation. Following them in order keeps all machines connected. */
 const next = {
   none: 'Begin with: cactl rotate-ca --step prepare\n',
   prepared:

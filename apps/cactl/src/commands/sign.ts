@@ -45,7 +45,7 @@ export const sign = command({
       throw alreadyExistsError('Certificate')
     const file = flags.csr
     const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
-    // The subject of an external request is untrusted, so NAME replaces it.
+    // The subject of a CSR from a file is untrusted, so the NAME argument replaces it.
     const subject = file === '' ? undefined : name
     const { profile, lifetimeMs } = await profileIn(flags)
     const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
@@ -57,7 +57,7 @@ export const sign = command({
     })
     await depot.createCertificate(name, certificate)
     io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
-    // Show the names from an external request: with an extra name, its sender could impersonate another server.
+    // Show the subjectAltNames of an external CSR: with an extra name, its sender could impersonate another server.
     const names = certificate.extensions.subjectAltName.map(({ value }) => value)
     if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
     return 0

@@ -1,4 +1,4 @@
-/** `flanneld completion SHELL`. */
+/** `flanneld completion SHELL`: prints the tab completion script for a shell. */
 import {
   type Command,
   type CommandLine,
@@ -9,7 +9,7 @@ import {
 } from '@cluster/cli'
 import type { Context } from '../command.ts'
 
-/** Takes the command line as an argument, because that command line lists this command. */
+/** Builds the `completion` command. The table of all commands is an argument, since importing it would be circular. */
 export const completionCommand = (line: CommandLine<Context>): Command<Context> =>
   defineCommand({
     usage: 'bash|zsh|fish',

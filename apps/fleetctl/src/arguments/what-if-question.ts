@@ -5,7 +5,7 @@ import type { WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataWarnings } from '@cluster/scheduler'
 
-/** The flags of `what-if` that are part of the question. */
+/** The flags of `fleetctl what-if` that describe the change to simulate. */
 export const questionFlags = {
   any: integerFlag({ help: 'Lose every set of N machines: 1, 2 or 3' }),
   by: stringFlag({
@@ -18,10 +18,13 @@ export const questionFlags = {
 
 type QuestionInvocation = Invocation<typeof questionFlags>
 
-/** The first argument of `what-if`. */
+/** The kinds of change that `fleetctl what-if` can simulate; its first argument names one. */
 const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
 
-/** A question whose machine and unit arguments are not resolved yet. */
+/**
+ * The change that `fleetctl what-if` is to simulate, before its machine and unit arguments are looked up in the
+ * cluster.
+ */
 export type UnresolvedQuestion =
   | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
@@ -35,7 +38,7 @@ type Parsed = Result<UnresolvedQuestion, QuestionUsageError>
 const anyMax = 3
 const machinesMax = 10_000
 
-/** Parses the question without contacting the cluster. */
+/** Parses the arguments of `fleetctl what-if` into the change to simulate, without contacting the cluster. */
 export function parseQuestion(invocation: QuestionInvocation): Parsed {
   const { args, given } = invocation
   const [word, ...names] = args
@@ -65,7 +68,7 @@ const exampleOf: Readonly<Record<(typeof subjects)[number], string>> = {
 
 const wrong = (message: string, example: string): Result<never, QuestionUsageError> => err({ message, example })
 
-/** The subject to which each flag belongs. */
+/** For each flag, the kind of change (the first argument of `what-if`) that it may be used with. */
 const subjectOfFlag = [
   ['any', 'lose'],
   ['by', 'lose'],

@@ -90,7 +90,7 @@ async function grant(context: AuthContext, user: string, roles: readonly string[
 async function revoke(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
   const before = context.rules.users.find(({ name }) => name === user)?.roles
   const missing = roles.find((role) => !before?.includes(role))
-  // Test for the user, not for roles: a user may have a token and no role.
+  // Check that the user exists, not that it has roles: a user may have a token and no role.
   if (before === undefined || missing !== undefined)
     return printRefusal(context, `Nothing done: ${user} does not have ${missing ?? 'any role'}`)
   const left = roles.length === 0 ? [] : before.filter((role) => !roles.includes(role))

@@ -52,7 +52,7 @@ function renderBrake(brake: FleetBrake, { paint, width }: TextStyle): string {
   ].join('')
 }
 
-/** The JSON keys are a stable interface. */
+/** The rescheduling brake's status for `--output json`. Scripts rely on these keys. */
 function brakeJson(brake: FleetBrake): unknown {
   if (brake.kind === 'idle') return { held: false, released: brake.released }
   const { sinceMs, lostMachines, wouldMove, moved, allowed, placedUnits, text, released } = brake

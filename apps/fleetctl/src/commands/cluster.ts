@@ -203,7 +203,7 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
       `this machine is in another cluster than ${token.url}, or the token is from before "cluster rotate-ca"`,
       `try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
     )
-  // Refuse to rejoin the CA's machine: the new certificate would lack the name that `init` was given.
+  // The machine that holds the CA must not rejoin: its new certificate would lack the address given to `cluster init`.
   if (hasJoined && existsSync(folders.authority))
     throw nothingChanged(
       'this machine has the authority of the cluster',

@@ -10,7 +10,7 @@ import {
 import type { Context } from '../context.ts'
 import { printUsage } from '../print/messages.ts'
 
-/** Takes the command line as an argument, because that command line lists this command. */
+/** Declares `completion`. The program's command table is a parameter, because importing it would be circular. */
 export const completionCommand = (line: CommandLine<Context>) =>
   defineCommand<Context>({
     usage: 'bash|zsh|fish',

@@ -21,7 +21,7 @@ import { probeThisHost } from '../machines/host-probe.ts'
 import { readTls } from '../open-fleet.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
 
-/** The JSON keys are a stable interface. */
+/** One result of `fleetctl doctor`. Scripts rely on these keys in the JSON output. */
 type Finding = {
   readonly about: 'server' | 'client' | 'connection'
   readonly severity: 'error' | 'warning'
@@ -112,7 +112,8 @@ function checkCertificate(
   const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
   const findings = check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
   return findings.flatMap(({ kind, severity, message, hint }) => {
-    // Without `--ca-file`, Node's root certificates apply; `dial` then finds out whether they cover the issuer.
+    // Without `--ca-file`, Node's root certificates apply; the test connection then shows whether they cover the
+    // issuer.
     if (ca === undefined && kind === 'unknown-authority') return []
     return [{ about, severity, message: `the ${about}'s certificate: ${message}`, hint }]
   })

@@ -119,7 +119,7 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   const isEmpty = isOver && staying.length === 0
   const list = (units: readonly string[]): string => joinTruncated(units, flags.all ? Infinity : 10)
   if (flags.output === 'json') {
-    // The JSON keys are a stable interface.
+    // Scripts rely on the keys of this JSON output.
     const predicted = consequencesJson(expected, snapshot.machines)
     printJson(io, { machines: ids, isOver, isEmpty, moved, leaving, stopping, staying, expected: predicted })
   } else if (flags.output === 'plain') io.stdout.write(plainConsequences({ ...expected, moves: moved, unplaced: [] }))

@@ -108,7 +108,7 @@ async function write(
 ): Promise<boolean> {
   let isWhole = true
   for (const [index, file] of after.entries()) {
-    // Only stdin has no mode. Its text always goes to stdout, even if nothing was fixed.
+    // A file without a mode came from stdin. Its text always goes to stdout, even if nothing was fixed.
     if (file.mode === undefined) io.stdout.write(typeof file.text === 'string' ? file.text : decodeBytes(file.text))
     if (file === before[index]) continue
     try {
@@ -125,7 +125,7 @@ async function write(
   return isWhole
 }
 
-/** Restricts an omission's counts to the selected severities; empty if nothing remains. */
+/** Restricts a file's counts of omitted findings to the severities that `--severity` selects; empty if none remain. */
 function shownPart(omission: LintOmission, rank: number): readonly LintOmission[] {
   const { error, warning, info } = omission.counts
   const counts = { error, warning: rank >= ranks.warning ? warning : 0, info: rank >= ranks.info ? info : 0 }

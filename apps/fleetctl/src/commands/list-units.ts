@@ -67,10 +67,12 @@ export const command = listCommand({
   },
 })
 
-/** Print reasons for at most this many units. */
+/** Print failure reasons for at most this many units. */
 const troubledMax = 10
 
-/** Prints the reasons to stderr instead of adding a column, because scripts rely on the original's columns. */
+/**
+ * Prints failure reasons to stderr instead of adding a column, because scripts rely on the original fleetctl's columns.
+ */
 function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {

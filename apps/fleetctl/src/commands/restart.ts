@@ -32,7 +32,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   const { io, fleet, files, signal } = context
   using results = collectResults(io, flags.output)
   const timeoutMs = blockTimeoutMs(flags.blockAttempts)
-  /** The restart that has begun and not finished. */
+  /** The unit restart that is in progress, if any. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {
     const named = await resolveUnits(context, args)

@@ -111,7 +111,7 @@ async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: 
   const log = lines?.map((line) => ({ ...line, unit: name }))
   if (log !== undefined) return await printPublishedStatus(context, { unit, machineId }, log)
   const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], port)
-  // Add the agent's reason: systemd reports some refusals only to its caller.
+  // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
   const [text, ...details] = reasonWithoutLog(unit, state)

@@ -224,7 +224,7 @@ async function remove(
 }
 
 /**
- * Waits until `isWanted` holds, then prints how many failures the store tolerates.
+ * Polls the store's membership until `isWanted` holds, then prints how many member failures the store tolerates.
  *
  * @param ifGone the message to print if fleetd stops answering; if absent, that is an error
  */

@@ -50,7 +50,7 @@ type WhatIfRun = {
   readonly planner: Planner
   readonly snapshot: FleetSnapshot
   readonly question: WhatIfQuestion
-  /** The question as a sentence. */
+  /** The report's heading: `What if 1a000000... is lost?` */
   readonly title: string
   readonly flags: FlagValues<typeof whatIfFlags>
   readonly style: ConsequencesStyle
@@ -101,7 +101,7 @@ export const command = fleetCommand({
   },
 })
 
-/** Reads the files of the units that the question names, or expands its patterns to stored units. */
+/** Resolves the unit arguments of the simulated change: reads their files, or expands patterns to stored units. */
 async function withUnits(context: FleetContext, question: UnresolvedQuestion): Promise<WhatIfQuestion> {
   if (!('units' in question)) return question
   if (question.kind === 'remove') {
@@ -119,7 +119,10 @@ function withMachineIds(question: WhatIfQuestion, { machines }: FleetSnapshot): 
   return { ...question, machines: found.map(({ id }) => id) }
 }
 
-/** For `--by KEY`, returns a function that names a set `KEY=VALUE`. Other sets are shown as lists of machines. */
+/**
+ * For `--by KEY`, returns a function that labels a group of lost machines `KEY=VALUE`. Otherwise the machines are
+ * listed.
+ */
 function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly string[]) => string) | undefined {
   if (question.kind !== 'lose-sets' || question.which.kind !== 'metadata') return undefined
   const { key } = question.which
@@ -143,7 +146,7 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   const { context, planner, snapshot, flags } = asking
   const { io, clock, signal } = context
   const progress = startProgress(io, clock)
-  // Keep the outcome of every set only with `--by`, which yields few sets.
+  // Keep the result for every group of lost machines only with `--by`, which yields few groups.
   const keepsOutcomes = setNames(asking) !== undefined
   const each: LossOutcome[] = []
   function* steps(): Generator<LossProgress> {
@@ -206,7 +209,7 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
 
 const countsOf = ({ outcome }: LossOutcome) => ({ moves: outcome.moves.length, unplaced: outcome.newlyUnplaced.length })
 
-/** The table of sets, the worst first. */
+/** The table with one row for each simulated group of lost machines, the worst outcome first. */
 function setsTable(each: readonly LossOutcome[], nameOf: (ids: readonly string[]) => string, style: TextStyle): string {
   const rows = each
     .map((set) => ({ ...set, ...countsOf(set) }))

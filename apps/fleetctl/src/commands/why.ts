@@ -1,6 +1,7 @@
 /**
- * `fleetctl why`: shows each machine's verdict on a unit, the deciding line, and changes that would help. Not in the
- * original.
+ * `fleetctl why`: shows why each machine can or cannot run a unit, the unit file line responsible, and changes that
+ * would
+ * help. Not in the original.
  */
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'

@@ -53,7 +53,8 @@ export async function lintContextFor(
 export async function writeLintFile({ path, text }: LintFile): Promise<void> {
   const target = await realpath(path)
   const before = await stat(target)
-  // Not `writeFileAtomic`: this fixed name also keeps a concurrent run from writing the same file.
+  // `writeFileAtomic` is not used, because a fixed temporary name also keeps a concurrent run from writing the same
+  // file.
   const temporary = join(dirname(target), `.${basename(target)}.fleetctl-lint`)
   await using file = await open(temporary, 'wx', before.mode & 0o7777)
   try {
@@ -114,7 +115,7 @@ function unreadableOf(path: string, error: unknown): UnreadableFile {
 async function namesIn(folders: readonly string[]): Promise<ReadonlySet<string>> {
   const names = new Set<string>()
   for (const folder of new Set(folders)) {
-    // Many folders of the search path do not exist.
+    // Ignore errors: many folders of systemd's unit search path do not exist.
     for (const name of await readdir(folder).catch(() => [])) names.add(name)
   }
   return names

@@ -1,4 +1,7 @@
-/** The frame of the commands that work on this machine's certificates and fleet.conf, without fleetd. */
+/**
+ * Flags, paths and error handling for the commands that work on this machine's certificates and fleet.conf, without
+ * fleetd.
+ */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

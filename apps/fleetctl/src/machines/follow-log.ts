@@ -19,9 +19,9 @@ type End = { readonly kind: 'exit'; readonly code: number } | { readonly kind: '
 type Reader = {
   readonly place: LogLocation
   readonly startedMs: number
-  /** Stops the reader and waits until it has ended. */
+  /** Stops following this log, and waits until its stream has ended. */
   readonly stop: () => Promise<void>
-  /** Set when the reader ends. */
+  /** Set when this log stream has ended. */
   end?: End
 }
 
@@ -40,7 +40,7 @@ export async function followLogs(
     for (;;) {
       const places = [...readers.values()].map(({ place }) => place)
       const seen = await locateLogs(context, units, places).catch((error: unknown) => {
-        // After the first round, keep the current readers while fleetd is unreachable.
+        // If an earlier lookup of the units' machines succeeded, keep following those logs while fleetd is unreachable.
         if (seenMs === undefined || isInterruption(error) || !isClusterError(error)) throw error
         return undefined
       })

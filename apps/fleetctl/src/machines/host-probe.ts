@@ -1,4 +1,4 @@
-/** The real `HostProbe` of `fleetctl doctor`. */
+/** Gives `fleetctl doctor` read-only access to this machine's files, programs and network. */
 
 import { execFile } from 'node:child_process'
 import { lookup } from 'node:dns/promises'

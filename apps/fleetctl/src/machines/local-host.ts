@@ -34,10 +34,12 @@ export async function hasTerminal(): Promise<boolean> {
 export const readMachineId = (folder = '/etc'): string | undefined =>
   tryOrUndefined(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
-/** Errors are ignored; ssh reports them when it needs the folder. */
+/** Creates the parent directory of `path`. Errors are ignored; ssh reports them when it needs the directory. */
 export const makeFolderFor = (path: string): void => tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
-/** Maps machine IDs to supervisor directories. Directories without a readable `machine-id` are skipped. */
+/**
+ * Maps machine IDs to the state directories of local process supervisors. Skips those without a readable `machine-id`.
+ */
 export function findProcessMachines(folders: readonly string[]): ReadonlyMap<string, string> {
   const entries = folders.map((folder) => [readMachineId(folder) ?? '', folder] as const)
   return new Map(entries.filter(([id]) => id !== ''))

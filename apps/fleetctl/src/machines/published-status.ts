@@ -13,7 +13,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
-/** The supervisor directory of a machine, if `--process-dir` lists it. */
+/** The state directory of a machine's process supervisor (used instead of systemd), if `--process-dir` lists it. */
 export async function supervisorDirOf(
   { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
@@ -69,7 +69,10 @@ export async function printPublishedStatus(
   return isActive ? 0 : notActive
 }
 
-/** The agent's reason and its details, if there is one. Its log lines are dropped, because `status` prints the log. */
+/**
+ * Formats the agent's reason why the unit failed or waits, if any. Its log lines are dropped, because `status` prints
+ * the log.
+ */
 export function reasonWithoutLog(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
   const reason = state?.report?.reason
   return reason === undefined ? [] : [reason.text, ...reasonDetails({ ...reason, log: [] }, storedSource(unit))]

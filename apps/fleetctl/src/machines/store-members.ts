@@ -4,8 +4,8 @@ import { createV2Api, type V2Api } from '@cluster/kv-client'
 import { systemRandom } from '@cluster/prelude/system'
 
 /**
- * Generous, because a busy store needs seconds for a TLS handshake and an fsync. A store without a quorum never
- * answers.
+ * A long request timeout, because a busy store needs seconds for a TLS handshake and an fsync. A store without a quorum
+ * never answers.
  */
 const timeoutMs = 15_000
 

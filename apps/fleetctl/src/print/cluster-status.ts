@@ -29,7 +29,7 @@ const listCommands = {
 const shownPerKindMax = explainedUnitsMax
 const reasonsMax = 3
 
-/** Returns exit code 1 if the cluster has a problem. */
+/** Prints the cluster's health as text or JSON. Returns exit code 1 if the cluster has a problem. */
 export async function printClusterStatus(context: FleetContext, form: 'json' | 'text'): Promise<number> {
   const status = await readClusterStatus(context)
   if (form === 'json') printJson(context.io, jsonOf(status))
@@ -37,7 +37,7 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
   return status.kind === 'available' && status.problems.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
-/** The keys are a stable interface. */
+/** The cluster status for `--output json`. Scripts rely on these keys. */
 function jsonOf(status: ClusterStatus): unknown {
   if (status.kind === 'no-quorum') return { store: status.store, troubles: status.problems }
   const { machines, engine = null, store = null, certificates, counts, problems } = status

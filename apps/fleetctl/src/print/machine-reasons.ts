@@ -1,4 +1,4 @@
-/** Formats the scheduler's grouped verdicts for a terminal. */
+/** Formats for a terminal why machines can or cannot run a unit. Machines with the same reason are grouped. */
 
 import { wrapText } from '@cluster/cli'
 import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
@@ -16,7 +16,7 @@ type ReasonStyle = {
 /** At most this many machines of a group are named. */
 const namedMax = 3
 
-/** Formats each group as a heading, the deciding line and the machines. */
+/** Formats each group of machines: the placement reason, the unit file line that caused it, and the machines. */
 export const renderReasons = (groups: readonly ReasonGroup[], style: ReasonStyle): string =>
   groups.map((group) => renderGroup(group, style)).join('')
 
@@ -38,7 +38,7 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
   return wrapText(head, { width, indent, hanging: inner }) + details.join('')
 }
 
-/** The deciding line of a group. If several files have the same line, shows the first and a count. */
+/** The unit file line that caused a group's placement reason. If several files have it, shows the first and a count. */
 function linesOf(reasons: readonly MachineReason[]): readonly string[] {
   const lines = new Set(reasons.flatMap(({ line }) => (line === undefined ? [] : [fileLineText(line)])))
   const [first] = lines

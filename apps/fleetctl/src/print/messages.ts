@@ -15,13 +15,16 @@ export class FleetctlError extends ClusterError<
 export const settingsError = (message: string, hint?: string): FleetctlError =>
   new FleetctlError('fleetctl/invalid-settings', message, { hint })
 
-/** The value of a lookup. @throws FleetctlError `fleetctl/refused`, with `prefix` and the lookup's error */
+/** The value of a successful result. @throws FleetctlError `fleetctl/refused`, with `prefix` and the result's error */
 export function valueOrRefuse<Value>(prefix: string, result: Result<Value, string>): Value {
   if (result.ok) return result.value
   throw new FleetctlError('fleetctl/refused', `${prefix}${result.error}`)
 }
 
-/** The reply of a route that the original fleetd lacks. @throws FleetctlError `fleetctl/refused`: `Cannot VERB: …` */
+/**
+ * Awaits a request that the original fleetd does not support. @throws FleetctlError `fleetctl/refused` if it is
+ * unsupported
+ */
 export async function requireRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
   const reply = await orUnsupported(request)
   const reason = 'this fleetd is the original one, or older than this fleetctl'
@@ -29,7 +32,7 @@ export async function requireRoute<Value>(verb: string, request: Promise<Value>)
 }
 
 type Failure = {
-  /** One line; the original's text where it has one. */
+  /** The error in one line, worded as in the original fleetctl if that has the same error. */
   readonly message: string
   /** Further lines: the cause and the remedy. */
   readonly more: readonly string[]
@@ -74,7 +77,7 @@ export function printRefusal(context: Output, ...lines: readonly (string | undef
   return exitCodes.failed
 }
 
-/** Prints the error after `prefix`, then its cause and remedy. A refusal has its own prefix. Returns exit code 1. */
+/** Prints the error after `prefix` (`fleetctl/refused` has its own), then its cause and remedy. Returns exit code 1. */
 export function printFailure(context: Output, prefix: string, error: unknown): number {
   if (isClusterError(error, 'fleetctl/refused')) return printRefusal(context, error.message)
   const { message, more } = describeFailure(error)
@@ -87,7 +90,10 @@ export function printUsage(context: Output, message: string, example?: string): 
   return exitCodes.usage
 }
 
-/** Adds a remedy after one of the original's errors, but only on a terminal, because scripts compare stderr. */
+/**
+ * Prints a hint after an error that the original fleetctl also has, but only on a terminal, because scripts compare
+ * stderr.
+ */
 export function printHint({ io }: Output, text: string | undefined): void {
   if (io.stderr.isTerminal && text !== undefined) io.stderr.write(`${text}\n`)
 }

@@ -1,4 +1,6 @@
-/** Output that all waits share: the progress line, machine labels, and the message for a wait that ends early. */
+/**
+ * Output of commands that wait for the cluster: the progress line, machine labels, and the message for an aborted wait.
+ */
 
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {
@@ -74,7 +76,7 @@ export function printAbortedWait(context: FleetContext, intent: string, error: u
 }
 
 export type MachineLabels = {
-  /** Returns a function that labels these machines. */
+  /** Returns a function that formats each of these machine IDs as `ID/IP`. */
   readonly of: (machineIds: readonly string[]) => Promise<(machineId: string) => string>
   /** ` on MACHINE`, ` on 3 machines`, or the empty string for none. */
   readonly on: (machineIds: readonly string[]) => Promise<string>

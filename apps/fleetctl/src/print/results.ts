@@ -20,14 +20,17 @@ type UnitResult = {
 }
 
 export type UnitResults = Disposable & {
-  /** Prints a line of the original's output, unless the output is JSON. */
+  /** Prints a line of text output; does nothing with `--output json`. */
   readonly line: (text: string) => void
   readonly note: (unit: string, change: Partial<Omit<UnitResult, 'unit'>>) => void
 }
 
 const unchanged = { action: 'unchanged', targetState: null, currentState: null, machine: null, reason: null } as const
 
-/** Disposal prints the JSON list, if requested, so that partial results are also reported after a failure. */
+/**
+ * Collects each unit's result. With `--output json` they are printed on disposal, so a failure still reports partial
+ * results.
+ */
 export function collectResults(io: Io, form: OutputForm): UnitResults {
   const byUnit = new Map<string, UnitResult>()
   return {

@@ -1,6 +1,7 @@
 /**
- * Prints the events of a load, start or restart. The lines on stdout are the original's, and so are the errors about
- * original agents: docs/rules/fleet.md §10.3.
+ * Prints the events of a load, start or restart. The lines on stdout match the original fleetctl, as do the errors
+ * about
+ * machines that run the original fleetd: docs/rules/fleet.md §10.3.
  */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
@@ -33,7 +34,9 @@ type EventOf<Kind> = Extract<StartEvent, { kind: Kind }>
 
 export function createStartPrinter(context: FleetContext, output: StartOutput): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
-  /** Failures on original agents, which the original prints together at the end of the wait. */
+  /**
+   * Failures on machines that run the original fleetd. Like the original fleetctl, print them together after the wait.
+   */
   const originalFailures: FleetUnitState[] = []
   return async (event) => {
     switch (event.kind) {
@@ -115,7 +118,10 @@ async function printResults(
   )
 }
 
-/** @returns the states of units that original agents have launched; those are printed as failures */
+/**
+ * Reports the units whose start timed out. @returns the states of those that an original fleetd launched, to print as
+ * failures
+ */
 function printTimedOut(
   context: FleetContext,
   { verb, timeoutMs = 0, results }: StartOutput,

@@ -1,4 +1,4 @@
-/** Prints the events of a submission, with the original's texts and on the original's streams. */
+/** Prints the progress of submitting units, with the same texts and on the same streams as the original fleetctl. */
 
 import { exitCodes, isInterruption } from '@cluster/cli'
 import {
@@ -17,7 +17,7 @@ import { describeFailure, printFailure, printHint, printLog, printStderr } from 
 import { runWithProgress } from './progress.ts'
 import type { UnitResults } from './results.ts'
 
-/** @returns the submitted units, or the exit code after a failure */
+/** Submits the units and prints the progress. @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
   context: FleetContext,
   results: UnitResults,

@@ -104,7 +104,7 @@ function renderMoves(moves: Consequences['moves'], style: ConsequencesStyle): st
   return `${head}:\n${renderTruncatedTable(['FROM', 'TO', 'UNIT'], rows, style)}`
 }
 
-/** The table of loads: lost and new machines first, then by descending load. */
+/** The table of units per machine, before and after: lost and new machines first, then the busiest. */
 function renderLoads(loads: Consequences['loads'], style: ConsequencesStyle): string {
   if (loads.length === 0) return ''
   const isThroughout = ({ before, after }: Consequences['loads'][number]): boolean => before !== null && after !== null
@@ -130,7 +130,9 @@ function namesOf(what: string, units: readonly string[], { all, width }: Consequ
   return wrapText(text, { width, hanging: '  ' })
 }
 
-/** One tab-separated line for each `move`, `unplaced` unit and `load`. */
+/**
+ * One tab-separated line for each unit that moves, each unschedulable unit, and each machine whose unit count changes.
+ */
 export function plainConsequences({ moves, unplaced, loads }: Consequences): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),
@@ -140,7 +142,7 @@ export function plainConsequences({ moves, unplaced, loads }: Consequences): str
   return rows.map((row) => `${row.join('\t')}\n`).join('')
 }
 
-/** The JSON keys are a stable interface. */
+/** The predicted placement changes for `--output json`. Scripts rely on these keys. */
 export const consequencesJson = (
   { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: Consequences,
   machines: MachinesById,

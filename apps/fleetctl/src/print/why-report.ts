@@ -17,7 +17,7 @@ import {
 import { renderReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'
 
-/** Replaces the machine IDs in an answer's texts by labels. */
+/** Replaces the full machine IDs in the texts of a `fleetctl why` result by `ID/IP` labels. */
 export function withLabeledMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
   const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
@@ -29,7 +29,9 @@ export function withLabeledMachines(answer: WhyAnswer, machines: MachinesById, f
   }
 }
 
-/** Formats the summary, the unit's current states, the machines' verdicts and the remedies. */
+/**
+ * Formats the summary, the unit's current states, why each machine can or cannot run it, and changes that would help.
+ */
 export function renderWhy(answer: WhyAnswer, states: readonly FleetUnitState[], style: TextStyle): string {
   const { machines, paint, full, all, width } = style
   const { summary, reasons, machineId, remedies, source } = withLabeledMachines(answer, machines, full)

@@ -1,4 +1,6 @@
-/** The frame of the `list-…` commands: `--fields`, `--watch`, and the filters of units. Source: docs/rules/fleet.md §10.3. */
+/**
+ * Code that the `list-…` commands share: `--fields`, `--watch`, and unit filters. Source: docs/rules/fleet.md §10.3.
+ */
 import {
   type Command,
   type CommandDeclaration,
@@ -52,7 +54,8 @@ export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Fla
       const unknown = fields.split(',').find((field) => !Object.hasOwn(columns, field))
       if (unknown !== undefined) {
         const message = fields === '' ? 'Must define output format' : `Invalid key in output format: "${unknown}"`
-        // The original, which has no `--watch`, exits with 1.
+        // For this error the original fleetctl exits with 1. It has no `--watch`, so with that flag it is a usage error
+        // (exit 2).
         return (watch ? printUsage : printRefusal)(context, message)
       }
       const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))

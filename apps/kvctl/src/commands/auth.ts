@@ -1,4 +1,4 @@
-/** auth enable, disable. */
+/** The commands `auth enable` and `auth disable`, which turn etcd v2 authentication on and off. */
 
 import type { CommandGroup } from '@cluster/cli'
 import { adminCommand } from '../admin-command.ts'

@@ -4,7 +4,7 @@ import { type Context, exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 
-/** Takes the command line as an argument, because that command line lists this command. */
+/** Declares `completion`. The program's command table is a parameter, because importing it would be circular. */
 export const completionCommand = (line: CommandLine<Context>) =>
   kvctlCommand({
     usage: 'bash|zsh|fish',

@@ -87,7 +87,7 @@ function writeJson({ entries, ...inspection }: LogInspection, write: Write): voi
 const timeOf = (timeMs: number): string =>
   Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs)
 
-/** Makes a command readable: decodes byte strings to text and omits password hashes. */
+/** Makes a Raft log entry's command readable: decodes byte strings to text and omits password hashes. */
 function shown(command: Command): Readonly<Record<string, unknown>> {
   const hasSecret = 'path' in command && command.path.startsWith('/2/users/')
   const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : textOf(bytes))

@@ -11,7 +11,10 @@ import type { Context } from '../command.ts'
 import { describeFailure, kvctlError, refusalOf } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
-/** As in etcdctl, 404, 409, 410 and 5xx show the server's message, and any other status only its number. */
+/**
+ * Declares a `member` subcommand. As in etcdctl, HTTP 404, 409, 410 and 5xx print the server's message, others only the
+ * status.
+ */
 const memberCommand = <F extends Flags>(name: string, summary: string, { run, ...declaration }: AdminDeclaration<F>) =>
   adminCommand<F>(name, summary, {
     ...declaration,
@@ -75,7 +78,10 @@ const remove = memberCommand('remove', 'Remove a member', {
   },
 })
 
-/** etcdctl's exact text, including its name: tools/vectors/sets/etcdctl-v2/members.json. */
+/**
+ * The hint when a member is given by name, not ID, worded exactly as in etcdctl:
+ * tools/vectors/sets/etcdctl-v2/members.json.
+ */
 const nameHint = ({ name, id }: V2Member): string =>
   `Found a member named ${name}; if this is correct, please use its ID, eg:\n\tetcdctl member remove ${id}\n` +
   'For more details, read the documentation at ' +

@@ -30,7 +30,7 @@ const migrateFlags = {
   prefix: repeatedFlag({ placeholder: 'KEY', help: 'Also copy everything below this key (repeatable)' }),
 }
 
-/** Each run performs one step. Its last line says what to do next. */
+/** Each run performs one step of the migration. The last line of its output says what to do next. */
 export const migrate = kvctlCommand({
   usage: '[--switch | --finish] FROM TO',
   description:

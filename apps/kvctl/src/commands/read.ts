@@ -1,4 +1,4 @@
-/** get and ls. */
+/** The commands `get` and `ls`, which read keys and directories. */
 
 import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'

@@ -1,4 +1,4 @@
-/** `reset-clock`: corrects the time of a kvd cluster. etcd has no such request. */
+/** `reset-clock`: corrects the cluster time by which kvd (our etcd server) expires keys. etcd has no such request. */
 
 import { withPlainFailures } from '../admin-command.ts'
 import { kvctlCommand } from '../define-command.ts'

@@ -1,4 +1,4 @@
-/** set, mk, update and their directory forms. */
+/** The commands that write keys (`set`, `mk`, `update`) and directories (`setdir`, `mkdir`, `updatedir`). */
 
 import { booleanFlag, stringFlag } from '@cluster/cli'
 import { goIntegerFlag } from '../flags.ts'

@@ -35,7 +35,7 @@ export type LocalNode = {
   readonly mac?: string | undefined
 }
 
-/** Finds the device on whose link an address is; `undefined` if its best route has a gateway. */
+/** Finds the network device through which an IP address is on-link; `undefined` if its best route has a gateway. */
 export type DeviceLookup = (ip: Ip4) => string | undefined
 
 export type Backend = {

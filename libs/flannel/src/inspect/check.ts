@@ -19,7 +19,7 @@ const hopChecks = {
 }
 const hopNames = Object.keys(hopChecks) as readonly HopName[]
 
-/** The hops in the order in which a packet needs them. */
+/** The names of the checks on the path to a peer, in the order in which a packet passes the checked objects. */
 export type HopName = keyof typeof hopChecks
 
 export type Hop = {
@@ -36,7 +36,7 @@ export type CheckReport = {
   /** `10.5.34.0/24` */
   readonly subnet: string
   readonly publicIp: string
-  /** In order; all hops are listed. */
+  /** The result of every check on the path to the peer, in the order in which a packet travels. */
   readonly hops: readonly Hop[]
   /** The first broken hop; absent if the path looks intact from this machine. */
   readonly broken?: HopName | undefined

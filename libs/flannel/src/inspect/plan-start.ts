@@ -11,7 +11,8 @@ import { type NetworkSnapshot, type ReadOverlayOptions, readNetwork, requireConf
 import { observeOverlay } from './read-overlay.ts'
 
 /**
- * Like `planOf`, but also works without a lease; the notes then name the subnet that it would request. Changes nothing.
+ * Plans the kernel changes of a daemon start, as a dry run. Without a lease, the notes name the subnet it would
+ * request.
  * @throws FlannelError `flannel/not-running` without a configuration, `flannel/unknown-backend`; KvError; or an error
  *   of `findExternal` or the kernel port
  */

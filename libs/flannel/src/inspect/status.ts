@@ -16,7 +16,7 @@ export type PeerStatus = {
   /** `10.5.34.0/24` */
   readonly subnet: string
   readonly publicIp: string
-  /** As in the lease; empty for udp and alloc. */
+  /** The `BackendType` in the peer's lease; empty for udp and alloc. */
   readonly backendType: string
   /** How packets go there: through the tunnel, straight to the machine, or not at all (see `reason`). */
   readonly path: 'tunnel' | 'direct' | 'none'
@@ -24,7 +24,7 @@ export type PeerStatus = {
   readonly reason?: string | undefined
   /** Seconds since this daemon last read the lease or saw it change. */
   readonly lastSeenSeconds: number
-  /** Seconds until the lease ends; absent for a reservation. */
+  /** Seconds until the peer's lease expires; absent for a reservation (a lease without a TTL). */
   readonly expiresInSeconds?: number | undefined
 }
 
@@ -36,7 +36,7 @@ export type FlannelStatus = {
   readonly name?: string | undefined
   /** `10.5.0.0/16` */
   readonly network?: string | undefined
-  /** As written in the configuration. */
+  /** The backend type (such as `vxlan`), as written in the network configuration. */
   readonly backend?: string | undefined
   /** The tunnel device, where the backend has one. */
   readonly device?: string | undefined
@@ -47,7 +47,9 @@ export type FlannelStatus = {
   readonly lease?: {
     readonly subnet: string
     readonly key: string
-    /** Absent for a reservation. Negative if the lease expired while the store is unreachable. */
+    /**
+     * Seconds until our lease expires; absent if it has no TTL. Negative if it expired while the store is unreachable.
+     */
     readonly expiresInSeconds?: number | undefined
     readonly renewsInSeconds?: number | undefined
   }
@@ -55,7 +57,7 @@ export type FlannelStatus = {
   readonly kernel: {
     /** Seconds since the kernel state was last observed in full. */
     readonly lastLookSeconds?: number | undefined
-    /** The number of objects restored after an outside change. */
+    /** The number of kernel objects, such as routes, that flanneld restored after another program changed them. */
     readonly repairs: number
     /** The commands that the kernel currently rejects, each with its reason. */
     readonly failures: readonly string[]

@@ -29,7 +29,8 @@ export function createFilterReconciler(
       } catch (error) {
         if (problem === undefined && !signal.aborted) events.filterFailed(error)
         problem = describeError(error).join(': ')
-        // The next write completes this failed sync, so do not log it as a repair.
+        // The next write of the firewall rules only retries this failed one, so do not log it as undoing an outside
+        // change.
         why = 'start'
       }
     },

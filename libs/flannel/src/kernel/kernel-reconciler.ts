@@ -1,6 +1,6 @@
 /**
- * Reconciles the kernel with the desired state: observe, diff, apply. After a lease change it uses the port's cached
- * state. It observes the kernel in full every ten seconds, and soon after an outside change.
+ * Reconciles the kernel with the desired state: observe, diff, apply. After a lease change it diffs against a cached
+ * kernel state. It reads the kernel in full every ten seconds, and soon after another program changes it.
  */
 
 import {
@@ -24,7 +24,7 @@ type KernelReconcilerOptions = NetworkContext & {
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
    */
   readonly desired: () => { readonly state: NetworkState; readonly scope?: DiffScope | undefined }
-  /** Called with each full observation, before `desired`. */
+  /** Called with the kernel's network state after each full read of it, before `desired` is called. */
   readonly onObserved: (state: NetworkState) => void
 }
 
@@ -47,7 +47,7 @@ export type KernelReconciler = {
 
 /** Debounces outside changes, which come in bursts. */
 const settleMs = 200
-/** The minimum interval between observations that changes trigger. */
+/** The minimum interval between full reads of the kernel's state that change notifications trigger. */
 const looksApartMs = 1000
 const repairsShownMax = 10
 /** The maximum number of rejected commands logged in a round. Without CAP_NET_ADMIN the kernel rejects thousands. */
@@ -114,9 +114,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
     }
   }
 
-  /**
-   * Logs differences from the previous desired state as repairs of outside changes, except commands that had failed.
-   */
+  /** Logs the commands that undo another program's changes to the kernel. Retries of failed commands are not logged. */
   function tellRepairs(differences: readonly NetworkCommand[], undoneBefore: ReadonlySet<string>): void {
     const commands = differences.map(commandText).filter((text) => !undone.has(text) && !undoneBefore.has(text))
     if (commands.length === 0) return
@@ -147,7 +145,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
         if (signal.aborted) return
         events.lookFailed(error)
       }
-      // Periodic observations continue while the monitor is down, and find what it missed.
+      // While `ip monitor` is down, the periodic reads of the kernel's state find the changes that it missed.
       await clock.sleep(lookIntervalMs, signal)
       observeSoon()
     }
@@ -195,7 +193,7 @@ const isFundamental = ({ kind }: NetworkCommand): boolean =>
 
 const isForeignDevice = ({ kind }: Refusal): boolean => kind === 'foreign-device'
 
-/** Describes a refusal: the object, and the reason. */
+/** Describes a device or route that the overlay cannot create because another program's is in the way, and why. */
 export const describeRefusal = (refusal: Refusal): readonly [what: string, why: string] =>
   refusal.kind === 'foreign-device'
     ? [`device ${refusal.link.name}`, refusal.why]

@@ -18,7 +18,9 @@ export function addToScope({ destinations, gateways, macs }: DiffScope, { subnet
   if (mac !== undefined) macs.add(mac)
 }
 
-/** Filters a state by the scope. Links and addresses are kept, because the other objects depend on them. */
+/**
+ * Keeps only the routes, neighbours and FDB entries of the changed peers, and all links and addresses, which they need.
+ */
 export const inScope = (state: NetworkState, { destinations, gateways, macs }: DiffScope): NetworkState => ({
   links: state.links,
   addresses: state.addresses,

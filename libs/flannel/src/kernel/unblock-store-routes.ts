@@ -11,7 +11,9 @@ import type { NetworkContext } from '../membership.ts'
 /** The store's addresses are known only after a connection attempt, so wait before each check. */
 const lookApartMs = 3000
 
-/** Runs until the store has been read or the signal aborts. */
+/**
+ * Periodically deletes overlay routes that cover etcd's address, until etcd has been read once or the signal aborts.
+ */
 export async function unblockStoreRoutes(context: NetworkContext, signal: AbortSignal): Promise<void> {
   const { kernel, view, storeAddresses = () => [], clock, events } = context
   let isTold = false

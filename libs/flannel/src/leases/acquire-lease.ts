@@ -156,7 +156,7 @@ export function leaseListingOf(entries: readonly KvEntry[], keyspace: Keyspace):
   return { leases, blocked }
 }
 
-/** Reads both clocks. Call it before sending a write, so that the lease never expires later here than in the store. */
+/** Reads the monotonic and wall clocks. Call it before a lease write, so that our expiry is never later than etcd's. */
 export const readClocks = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),

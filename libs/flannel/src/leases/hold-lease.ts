@@ -22,13 +22,13 @@ import { acquireLease, type HeldLease, readClocks } from './acquire-lease.ts'
 
 export type LeaseHolder = {
   readonly lease: () => HeldLease
-  /** Seconds until the next renewal; absent for a reservation. */
+  /** Seconds until the next lease renewal; absent for a reservation (a lease without a TTL). */
   readonly renewsInSeconds: () => number | undefined
   /** Publishes new attributes, such as a changed public address. */
   readonly update: (attributes: LeaseAttributes) => void
   /**
-   * Whether another writer has overwritten the lease without naming a different machine, as one with the same public
-   * address does.
+   * Whether another etcd client has overwritten our lease without claiming it for a different machine. This happens
+   * when two machines have the same public IP.
    */
   readonly isContested: () => boolean
   /** Runs until the signal aborts or another machine takes the lease. */
@@ -72,7 +72,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
   let isContested = false
   let renewAtMs = nextRenewalMs(options, lease)
 
-  /** Picks up the lease key from the view, unless the view is older than the last write. */
+  /** Reads our lease's entry from the watch cache, unless the cache is older than our last write. */
   function look(resync: boolean): void {
     if (!resync && view.revision() < lease.revision) return
     const entry = view.entry(lease.key)
@@ -129,7 +129,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
 
   async function write({ why, onlyIf }: Next & { readonly kind: 'write' }, signal: AbortSignal): Promise<void> {
     const attributes = wanted
-    // A reservation stays without a TTL.
+    // A reservation (a lease without a TTL) must not get a TTL when it is rewritten.
     const ttl = lease.ttlSeconds === undefined ? {} : { ttlSeconds: leaseTtlSeconds }
     if (why === 'restore') lastRestoreMs = clock.monotonicMs()
     const sent = readClocks(clock)

@@ -1,4 +1,4 @@
-/** The keys in the store, the same as the original's: docs/rules/flannel.md §1. */
+/** The etcd keys of an overlay network, the same as upstream flannel's: docs/rules/flannel.md §1. */
 import { checkPrefix, type Key } from '@cluster/kv'
 import { type Subnet, subnetKey } from '@cluster/subnet'
 
@@ -25,6 +25,8 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
   return { root, config: `${below}/config`, subnets, lease: (subnet) => `${subnets}/${subnetKey(subnet)}` }
 }
 
-/** The alias of this network's devices, so that two networks never manage each other's. */
+/**
+ * The interface alias (`ip link set alias`) that marks this network's devices, so that other networks leave them alone.
+ */
 export const deviceAliasOf = ({ root }: Keyspace): string =>
   `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

@@ -58,9 +58,15 @@ export type LeaseCache = {
     monotonicMs: number,
     isOtherStore?: boolean,
   ) => { readonly changed: boolean; readonly newJunk: readonly InvalidKey[]; readonly lost: number }
-  /** The monotonic time at which the last grace period ends; `undefined` if no lease is lost. */
+  /**
+   * The monotonic time until which leases that vanished in a wipe of the store stay cached; `undefined` if there are
+   * none.
+   */
   readonly lostUntilMs: () => number | undefined
-  /** Drops the lost leases whose grace period is over, and returns whether there were any. */
+  /**
+   * Drops the leases that vanished in a wipe of the store and were not rewritten in time. Returns whether there were
+   * any.
+   */
   readonly expire: (monotonicMs: number) => boolean
 }
 
@@ -79,7 +85,10 @@ export function createLeaseCache(subnets: Key): LeaseCache {
     return leases.size > lost.size
   }
 
-  /** Whether a new lease overlaps the subnet of a lost one, or has its public address. */
+  /**
+   * Whether a new lease has the subnet (or part of it) or the public IP of a lease that vanished in a wipe of the
+   * store.
+   */
   const isContradicted = (key: string, news: readonly CachedLease[]): boolean => {
     const old = leases.get(key)
     return (

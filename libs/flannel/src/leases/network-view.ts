@@ -1,6 +1,6 @@
 /**
- * Follows one network's configuration and leases in the store, through outages, compactions and restores. During an
- * outage the view keeps its last state; it never becomes empty.
+ * A watch-fed cache of one network's configuration and leases, which survives store outages, compactions and restores.
+ * During an outage the cache keeps its last state; it never becomes empty.
  */
 
 import { follow, type Key, type KvEntry } from '@cluster/kv'
@@ -10,7 +10,7 @@ import type { FlannelPorts } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createLeaseCache, type LeaseCache } from './lease-cache.ts'
 
-/** The parts of the view that an update changed. */
+/** Which parts of the cached network configuration and leases a watch update changed. */
 export type ViewChange = {
   /** A lease appeared, vanished or has another value. */
   readonly leasesChanged: boolean
@@ -28,7 +28,7 @@ export type NetworkView = {
   /** The raw entry at a key, even if it is not a valid lease. */
   readonly entry: (key: Key) => KvEntry | undefined
   readonly unreachableSinceMs: () => number | undefined
-  /** Emits each update of the view. */
+  /** Emits an event whenever the cached configuration and leases are updated from the store. */
   readonly changes: Listeners<ViewChange>
 
   /**
@@ -42,7 +42,7 @@ export type NetworkView = {
 
 type ViewContext = Pick<FlannelPorts, 'kv' | 'clock' | 'random' | 'log'> & { keyspace: Keyspace; events: FlannelEvents }
 
-/** Creates a view, which is empty until `run` has read the store. */
+/** Creates the cache of a network's configuration and leases. It is empty until `run` has read the store. */
 export function createNetworkView(context: ViewContext): NetworkView {
   const { kv, keyspace, clock, random, log, events } = context
   const leaseCache = createLeaseCache(keyspace.subnets)
@@ -70,7 +70,9 @@ export function createNetworkView(context: ViewContext): NetworkView {
     },
   }
 
-  /** Drops lost leases that are not written again within their grace period. */
+  /**
+   * After a wipe of the store, drops the cached leases that their machines do not write again within the grace period.
+   */
   async function dropLost(count: number, signal: AbortSignal): Promise<void> {
     const untilMs = leaseCache.lostUntilMs()
     if (untilMs === undefined) return

@@ -69,13 +69,13 @@ export const peersOf = (decisions: readonly PeerDecision[]): readonly Peer[] =>
 export type LocalTopology = {
   /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]
-  /** The device on whose link an address is; `undefined` if its best route has a gateway. */
+  /** Finds the network device through which an IP address is on-link; `undefined` if its best route has a gateway. */
   readonly linkTo: DeviceLookup
   /** Addresses that cannot be a peer: this machine's own, and the network and broadcast addresses of its links. */
   readonly notOthers: ReadonlySet<Ip4>
   /** The addresses of the store. */
   readonly stores: readonly Ip4[]
-  /** Equal fingerprints give equal decisions, so leases need not be checked again. */
+  /** A summary of these routes and addresses. While it is unchanged, peers' leases need not be validated again. */
   readonly fingerprint: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * Caches the decision about each other machine's lease. A lease is checked again only when it changes, or when the
- * local interface, devices or routes do. Each rejection is logged once.
+ * Caches, for each other machine's lease, whether it is accepted as a peer. A lease is checked again only when it
+ * changes, or when the local interface, devices or routes do. Each rejection is logged once.
  */
 import { emptyState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
@@ -25,9 +25,11 @@ export type PeerCache = {
   readonly read: (leases: ReadonlyMap<string, CachedLease>, local: LocalContext) => void
   /** The kernel objects affected by changes since the last call; `undefined` means all. */
   readonly takeScope: () => DiffScope | undefined
-  /** Takes a new local topology. The cached decisions stay if it is unchanged. */
+  /**
+   * Updates the local routes and addresses that leases are validated against. Cached results stay if nothing changed.
+   */
   readonly look: (topology: LocalTopology) => void
-  /** Discards all decisions, after a change of the local interface or device. */
+  /** Discards all cached lease validations, after a change of the local interface or device. */
   readonly invalidate: () => void
 }
 
@@ -49,7 +51,7 @@ export function createPeerCache(
     if (scope !== undefined && decision?.kind === 'peer') addToScope(scope, decision.peer)
   }
 
-  /** Updates the cached decisions, and returns whether any changed. */
+  /** Validates the new and changed leases, and returns whether any cached result changed. */
   function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LocalContext): boolean {
     let changed = evaluated.size !== leases.size
     for (const [key, lease] of leases) {
@@ -73,7 +75,10 @@ export function createPeerCache(
     return changed
   }
 
-  /** An unchanged lease can win or lose a conflict when another one changes, so add it to the scope, too. */
+  /**
+   * An unchanged lease can win or lose a subnet or MAC conflict when another changes, so its routes are diffed again
+   * too.
+   */
   function noteClaims(before: readonly PeerDecision[]): void {
     const now = new Map<string, Peer>()
     for (const [index, decision] of before.entries())

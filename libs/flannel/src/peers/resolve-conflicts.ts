@@ -7,7 +7,7 @@ import type { PeerDecision } from './evaluate-lease.ts'
 
 type Claim = PeerDecision & { readonly kind: 'peer' }
 
-/** Returns the decisions in the same order, with the newer lease of each conflict refused. */
+/** Of two leases with overlapping subnets or the same MAC address, marks the newer as refused. The order is kept. */
 export function resolveConflicts(decisions: readonly PeerDecision[]): readonly PeerDecision[] {
   const claims = decisions.filter((decision) => decision.kind === 'peer')
   const book = createClaimBook(claims)
@@ -28,7 +28,9 @@ function refusal({ lease, peer }: Claim, { lease: older, peer: owner }: Claim): 
   return { kind: 'refused', lease, cause: 'claimed', reason }
 }
 
-/** Records claims. `add` returns the existing claim that conflicts with the new one, and then does not add it. */
+/**
+ * An index of the subnets and MAC addresses in use. `add` records a lease, or returns the earlier one that conflicts.
+ */
 function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) => Claim | undefined } {
   // Two prefixes are either nested or disjoint, so one lookup for each prefix length finds all overlaps.
   const lengths = [...new Set(all.flatMap(({ lease }) => lease.subnet.v4?.length ?? []))]

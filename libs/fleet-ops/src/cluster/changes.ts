@@ -3,9 +3,9 @@ import { createTrigger, isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 
-/** The polling interval without a stream: fleetd is an original, or cannot be reached. */
+/** The polling interval when there is no event stream, as with the original fleetd or an unreachable one. */
 const pollMs = 1000
-/** Refresh this often even with a stream, because an outage of the store and the brake's warning cause no event. */
+/** Refresh this often even with an event stream, because a store outage or paused rescheduling causes no event. */
 const resyncMs = 15_000
 /** Coalesce the changes of a busy cluster: refresh at most this often. */
 const debounceMs = 250

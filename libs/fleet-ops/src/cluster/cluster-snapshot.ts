@@ -3,10 +3,10 @@ import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api
 import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitRules } from '@cluster/unit-file'
 
-/** The fields of an API machine that explanations need. */
+/** The fields of a machine that are needed to explain the placement of units. */
 export type ListedMachine = Pick<FleetMachine, 'id' | 'metadata' | 'cordon'>
 
-/** The fields of a published unit state that explanations need. */
+/** The fields of a published unit state that are needed to explain the placement of units. */
 export type ListedState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
 
 export type ClusterSnapshot = {

@@ -13,7 +13,7 @@ export type DrainEvent =
   { readonly kind: 'cordoned'; readonly machineId: string } | ({ readonly kind: 'draining' } & DrainProgress)
 
 export type DrainResult = DrainProgress & {
-  /** False on timeout. */
+  /** Whether the drain has finished; false if the wait timed out. */
   readonly isOver: boolean
   /** Units that were on the drained machines and are on other machines now. */
   readonly moved: Consequences['moves']
@@ -22,7 +22,7 @@ export type DrainResult = DrainProgress & {
 export type DrainOptions = {
   /** The cluster before the drain. */
   readonly snapshot: ClusterSnapshot
-  /** Absent: no limit. */
+  /** How long to wait for the units to leave. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 

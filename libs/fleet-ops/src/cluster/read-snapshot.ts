@@ -1,4 +1,4 @@
-/** Reads the whole cluster from the API, as input for the explanations. */
+/** Reads all units, unit states and machines from the API, as input for `why` and `what-if`. */
 
 import type { FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'

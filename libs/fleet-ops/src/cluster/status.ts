@@ -57,7 +57,7 @@ export type ClusterStatus =
       readonly problems: readonly ClusterProblem[]
     }
 
-/** Only the first so many waiting units get an explanation, because each costs a request. */
+/** Ask fleetd why a unit is not scheduled for at most this many units, because each costs a request. */
 export const explainedUnitsMax = 8
 
 /** Reads the store's members, machines, units and certificates, and lists what is wrong. @throws FleetApiError */
@@ -122,7 +122,7 @@ function storeProblems(members: FleetStore['members']): readonly ClusterProblem[
   )
 }
 
-/** Kinds of reasons for which an agent delays a start. Such a unit is waiting, not failed. */
+/** The reason codes with which an agent reports that it delays a start. Such a unit is waiting, not failed. */
 const delayReasons = ['still-elsewhere', 'at-most-one', 'comes-along', 'service-runs']
 
 function classifyUnits(units: readonly FleetUnit[], states: readonly FleetUnitState[], machines: MachinesById) {
@@ -132,7 +132,7 @@ function classifyUnits(units: readonly FleetUnit[], states: readonly FleetUnitSt
     ({ name, options, machineId = '' }) => !machines.has(machineId) && !isGlobal(name, options),
   )
   const wantedNames = new Set(wanted.map(({ name }) => name))
-  // A reason also marks a unit that is in a restart loop, or that systemd refuses to start.
+  // The agent also reports a failure reason for a unit that is in a restart loop, or that systemd refuses to start.
   const unhealthy = states.filter(
     ({ name, activeState, report: { reason } = {} }) =>
       wantedNames.has(name) && (activeState === 'failed' || (reason !== undefined && reason.kind !== 'condition')),

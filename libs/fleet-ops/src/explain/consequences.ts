@@ -1,5 +1,6 @@
 /**
- * Summarises the scheduler's plan for a set of changes: moves, loads, and why units would be left without a machine.
+ * Summarises what the scheduler would do after hypothetical changes: unit moves, units per machine, unschedulable
+ * units.
  */
 import {
   type ClusterChange,
@@ -52,7 +53,7 @@ export type Consequences = {
 /** Explain at most this many units, because each explanation checks every machine. The rest are only named. */
 const explainedMax = 200
 
-/** Hypothetical changes to a cluster. `planWhatIf` builds them from a question. */
+/** Hypothetical changes to a cluster. `planWhatIf` builds them from a `what-if` request. */
 export type Scenario = {
   readonly changes: readonly ClusterChange[]
   /** Machines that are drained rather than lost: global units and units that fit nowhere else stay on them. */
@@ -102,7 +103,9 @@ function drainingBeside(changes: readonly ClusterChange[], { state }: ClusterSna
   return state.machines.flatMap(({ id, isDrained }) => (isDrained === true && !named.has(id) ? [id] : []))
 }
 
-/** Corrects the loads of drained machines: the planner treats them as empty, but units that do not move stay. */
+/**
+ * Corrects the unit counts of drained machines: the scheduler treats them as empty, but units that cannot move stay.
+ */
 function loadsWithDrained(planner: Planner, { moves, loads }: DryRun, drained: readonly string[]): DryRun['loads'] {
   const leaving = new Map<string, number>()
   for (const { from } of moves) if (from !== undefined) leaving.set(from, (leaving.get(from) ?? 0) + 1)
@@ -153,7 +156,7 @@ function summaryOf(loads: ReadonlyMap<string, number>): LoadSummary {
   return { machines: loads.size, units, busiest }
 }
 
-/** Predicts the effect of losing one set of machines from `whatIfLost`. */
+/** Predicts how units would be rescheduled if one group of machines, as simulated by `whatIfLost`, were lost. */
 export const consequencesOfLoss = (
   planner: Planner,
   { machines, outcome }: LossOutcome,

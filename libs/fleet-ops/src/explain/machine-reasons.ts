@@ -1,12 +1,12 @@
-/** Groups the scheduler's verdicts for a unit, so that a thousand machines can be shown in a few lines. */
+/** Groups machines by the reason why they can or cannot run a unit, so that a thousand machines fit in a few lines. */
 
 import type { MachineVerdict } from '@cluster/fleet-api/browser'
 import { type Explanation, verdictText } from '@cluster/scheduler'
 import { createLineLookup, type FileLine, type SourceLookup } from '../files/unit-source.ts'
 
-/** The scheduler's verdict on running a unit on one machine. */
+/** Why the scheduler would or would not place a unit on one machine. */
 export type MachineReason = Omit<MachineVerdict, 'verdict'> & {
-  /** The deciding line of a unit file; absent if the verdict does not come from one. */
+  /** The unit file line, such as `Conflicts=…`, that decided for this machine; absent if no line did. */
   readonly line?: FileLine | undefined
 }
 
@@ -17,7 +17,7 @@ export type ReasonGroup = {
   readonly reasons: Group<MachineReason>
 }
 
-/** Converts the verdicts of an explanation, and adds the deciding line to each. */
+/** Lists for each machine why it can or cannot run the unit, with the unit file line that is responsible. */
 export function machineReasonsOf({ unit, machines }: Explanation, sources: SourceLookup): readonly MachineReason[] {
   const lineOf = createLineLookup(sources)
   return machines.map(({ machine, verdict }) => ({
@@ -29,10 +29,15 @@ export function machineReasonsOf({ unit, machines }: Explanation, sources: Sourc
   }))
 }
 
-/** If one rule yields more distinct texts than this, its machines form a single group. */
+/**
+ * If one scheduling rule yields more distinct messages than this, all machines that it applies to form a single group.
+ */
 const wordingsMax = 3
 
-/** Groups equal verdicts: fitting machines first, then larger groups first. Machines keep their order. */
+/**
+ * Groups machines with the same reason: those that can run the unit first, then larger groups. Machines keep their
+ * order.
+ */
 export function groupReasons(reasons: readonly MachineReason[]): readonly ReasonGroup[] {
   const byRule = groupBy(reasons, ({ fits, rule, line, text }) => `${fits} ${rule} ${line?.text ?? text}`)
   return byRule

@@ -9,7 +9,7 @@ import { groupBy } from './machine-reasons.ts'
 type ReasonStyle = {
   /** Returns the label of a machine. */
   readonly cell: (machineId: string) => string
-  /** The unit's text, to cite the reason's line by file and number. */
+  /** The unit file, so that the line that caused a failure can be cited by file name and number. */
   readonly source?: UnitSource | undefined
 }
 

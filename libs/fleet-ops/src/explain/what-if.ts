@@ -1,4 +1,4 @@
-/** Translates a what-if question into changes that the scheduler can plan. */
+/** Translates a what-if request, such as "drain this machine", into cluster changes that the scheduler can simulate. */
 
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
@@ -49,7 +49,7 @@ export type WhatIfError =
 /** Refuse more combinations than this: simulating them would take days. */
 const setsMax = 10_000_000
 
-/** Checks a question against the snapshot, and translates it into changes. */
+/** Validates a what-if request against the cluster snapshot, and translates it into the changes to simulate. */
 export function planWhatIf(
   question: WhatIfQuestion,
   planner: Planner,

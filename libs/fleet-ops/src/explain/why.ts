@@ -1,6 +1,6 @@
 /**
- * Explains the scheduling of a unit: fleetd's answer, extended by the deciding lines of unit files and by changes that
- * would help.
+ * Explains the scheduling of a unit: fleetd's answer, plus the unit file lines that are responsible and changes that
+ * would make the unit schedulable.
  */
 
 import type { FleetUnit, UnitExplanation } from '@cluster/fleet-api/browser'

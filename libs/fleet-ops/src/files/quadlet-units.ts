@@ -33,7 +33,10 @@ export type QuadletArguments = {
  */
 export type QuadletUse = 'submit' | 'start' | 'act'
 
-/** Size limit of the files that travel with a folder's units. The store would refuse much more. */
+/**
+ * Size limit of the files, such as environment files, that are submitted with a folder's units. The store would refuse
+ * much more.
+ */
 const besideBytesMax = 512 * 1024
 
 /** Replaces each Quadlet file or folder among the arguments by the units that it generates. */
@@ -47,7 +50,8 @@ export async function unitsForQuadlet(
   const problems: QuadletProblem[] = []
   const expanded: string[] = []
   for (const arg of args) {
-    // Prefer the cluster's record of the folder's units: local files may have been deleted or broken since.
+    // Prefer the stored units that were generated from this folder: its local files may have been deleted or broken
+    // since.
     const known = use === 'act' && arg.endsWith('/') ? unitsOfFolder(cluster, folderName(arg) ?? '') : []
     if (known.length > 0) {
       expanded.push(...known.filter((name) => !isTemplate(name)))
@@ -61,7 +65,7 @@ export async function unitsForQuadlet(
     const { folder, draft: asked, instance } = found
     const draft = asPartOfFolder(asked, folderName(folder), cluster)
     const needed = new Set(asked.services.map(({ path }) => path))
-    // `act` needs only unit names, so the accompanying files are not read.
+    // Commands such as `stop` (`act`) need only unit names, so the files that the units refer to are not read.
     const beside =
       use === 'act' ? new Map(draft.beside.map((path) => [path, isFolder])) : await readBeside(files, folder, draft)
     const { units, problems: own } = buildClusterUnits(draft, beside, cluster)
@@ -70,8 +74,9 @@ export async function unitsForQuadlet(
     const isAsked = (path: string | undefined): boolean => {
       if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
       if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
-      // A unit without a path writes the accompanying files. Skip it if it belongs to a whole folder, whose other units
-      // need it.
+      // A generated unit without a source path installs the files that the others refer to. Skip it if it belongs to a
+      // whole
+      // folder, whose other units need it.
       return path === asked.set.only || (path === undefined && draft === asked)
     }
     const isMeant = ({ name, path }: QuadletUnit): boolean =>
@@ -120,7 +125,10 @@ const nameOf = (unit: string, instance: string | undefined): string =>
 
 type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedSet; readonly instance?: string }
 
-/** Reads and drafts the units of one argument; `undefined` for a folder without Quadlet files. */
+/**
+ * Reads a Quadlet file or folder and makes a first translation into units; `undefined` for a folder without Quadlet
+ * files.
+ */
 async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuadlet | undefined> {
   const folder = arg.slice(0, arg.lastIndexOf('/') + 1)
   const name = arg.slice(folder.length)

@@ -12,7 +12,7 @@ import { type UnitArgument, type UnitFiles, withTemplatePath } from './unit-argu
 export type FileLine = {
   /** Path of the local file, or the unit name if the line is from the stored text. */
   readonly file: string
-  /** 1-based. */
+  /** The line number, starting at 1. */
   readonly line: number
   /** The text of the line, with continuation lines joined. */
   readonly text: string
@@ -42,7 +42,7 @@ export function sourceOf(
 /** The unit's stored text, as `fleetctl cat` prints it. */
 export const storedSource = ({ name, options }: Content): UnitSource => ({ file: name, text: renderOptions(options) })
 
-/** Looks up the source of a unit; `undefined` for an unknown unit. */
+/** Looks up a unit's text and file name; `undefined` for an unknown unit. */
 export type SourceLookup = (unit: string) => UnitSource | undefined
 
 /** Creates a lookup that prefers the `given` sources, and falls back to the stored texts. */
@@ -59,7 +59,10 @@ export function createSourceLookup(
   }
 }
 
-/** Creates a lookup of the line that caused a verdict. For a conflict, the line may be in the other unit. */
+/**
+ * Creates a lookup of the unit file line behind a placement decision. For a conflict, the line may be in the other
+ * unit.
+ */
 export function createLineLookup(sources: SourceLookup): (unit: string, verdict: Verdict) => FileLine | undefined {
   const lineOf = createRuleLines((name) => sources(name)?.text)
   return (unit, verdict) => {

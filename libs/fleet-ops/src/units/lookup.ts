@@ -77,8 +77,9 @@ export async function didYouMean(
 }
 
 /**
- * The startable name that `known` offers for a mistyped `unit`. For an instance, only templates count, with the
- * instance filled in.
+ * Turns the existing unit name `known` into a suggestion for the mistyped `unit`. For an instance, only templates
+ * count,
+ * with the instance name filled in.
  */
 function startedLike(unit: string, known: string): readonly string[] {
   const template = templateOf(unit)

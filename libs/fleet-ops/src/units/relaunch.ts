@@ -1,6 +1,6 @@
 /**
- * Starts or restarts a unit whose target state is already `launched`. Our agents take a one-time order. Original agents
- * have no orders, so the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
+ * Starts or restarts a unit whose target state is already `launched`. Our agents accept a one-time command (an order).
+ * The original fleetd does not, so there the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
  */
 import { isFleetApiError, orUnsupported, type UnitOrder } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
@@ -9,7 +9,10 @@ import { pollUnits } from '../wait/poll-units.ts'
 import { isActive } from '../wait/unit-status.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 
-/** @returns the unit to wait for, or `undefined` after an event that says why it was not started */
+/**
+ * Starts a launched unit again. @returns the unit to wait for, or `undefined` after an event that says why it did not
+ * start
+ */
 export async function* relaunch(
   context: OpsContext,
   unit: StartingUnit,

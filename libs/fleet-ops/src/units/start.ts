@@ -12,7 +12,10 @@ export type ActivateOptions = {
   readonly verb: 'load' | 'start'
   /** Return after the requests, without waiting for results. Default: false. */
   readonly noBlock?: boolean | undefined
-  /** Also wait for units on original agents whose target state did not change (docs/rules/fleet.md trap 21). */
+  /**
+   * On machines with the original fleetd, also wait for units whose target state did not change (docs/rules/fleet.md
+   * trap 21).
+   */
   readonly waitForOriginals?: boolean | undefined
   /** Limit of each wait. Absent: no limit. */
   readonly timeoutMs?: number | undefined
@@ -57,14 +60,16 @@ async function* ensureActive(
     yield { kind: 'already', unit: name, state: 'launched', machineIds }
     return 'done'
   }
-  // The text is stored, but a machine has yet to start it. An active state may still be that of the previous text.
+  // The new unit file is stored, but a machine has yet to start it. An active state may still be that of the previous
+  // file.
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
       ? (await orUnsupported(context.fleet.why(name, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
-  // Without orders, restarting a global unit would also stop it on the machines where it is healthy.
+  // The original fleetd restarts only through the target state, which would also stop a global unit where it is
+  // healthy.
   if (hasExited && !(isOriginal && isGlobal))
     return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
   if (isOriginal) return waitForOriginals ? unit : 'done'

@@ -21,7 +21,7 @@ export type StopOptions = {
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
   /** Return after the requests, without waiting for results. Default: false. */
   readonly noBlock?: boolean | undefined
-  /** Absent: no limit. */
+  /** How long to wait for the units to stop. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -53,7 +53,10 @@ export async function* stopUnits(
   return !hasFailed
 }
 
-/** `order`: the unit runs although it is not launched, because a socket, a timer or an operator started it. */
+/**
+ * How to stop a unit. `order` (a one-time command) is for one that a socket, timer or operator started without a
+ * launch.
+ */
 type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
 
 const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const
@@ -64,7 +67,7 @@ function planStop(
   verb: StopOptions['verb'],
 ): StopStep {
   if (targetState !== targetStateOf[verb] && targetState !== 'inactive') return 'retarget'
-  // Trust only our agents here: an original agent publishes its states late.
+  // Ignore states without an agent report: they come from the original fleetd, which publishes them late.
   const isRunning = states.some((state) => state.report !== undefined && isActive(state))
   return match({ verb, targetState, isRunning, isGlobal: isGlobal(name, options) })
     .returnType<StopStep>()
@@ -74,7 +77,7 @@ function planStop(
     .otherwise(() => 'nothing')
 }
 
-/** @returns the unit if there is something to wait for */
+/** Asks fleetd to stop or unload one unit. @returns the unit if there is something to wait for */
 async function* requestStop(
   { fleet, signal }: OpsContext,
   stored: FleetUnit,

@@ -44,7 +44,7 @@ export type SubmissionInput = {
 }
 
 export type SubmissionStep =
-  /** The unit's text must be sent. */
+  /** The unit file must be sent to the cluster, as a new unit or to replace the stored one. */
   | { readonly kind: 'create' | 'replace'; readonly unit: string; readonly options: readonly UnitOption[] }
   /** The stored text stays. `isRefused`: it should have been replaced, but the unit's target state forbids that. */
   | { readonly kind: 'keep'; readonly unit: FleetUnit; readonly isRefused?: true | undefined }
@@ -59,7 +59,7 @@ export type SubmissionNotice =
   | { readonly kind: 'differs'; readonly unit: string; readonly path: string; readonly origin: Origin }
   /** `replace` is on, but the local file equals the stored unit. */
   | { readonly kind: 'same'; readonly unit: string }
-  /** This verb may not replace a unit with this target state. */
+  /** The command (`submit`, `load` or `start`) may not replace a unit that has this target state. */
   | { readonly kind: 'in-use'; readonly unit: string; readonly path: string; readonly targetState: string }
   /** An instance is replaced from a local template, while the stored template stays and differs. */
   | { readonly kind: 'template-stays'; readonly template: string; readonly path: string }
@@ -91,7 +91,7 @@ export type SubmissionPlan = {
   readonly outcome: Result<readonly SubmissionStep[], SubmissionError>
 }
 
-/** The target states in which each verb may replace a unit. */
+/** For each command, the target states in which it may replace a stored unit. */
 const replaceable: Readonly<Record<SubmittingVerb, readonly TargetState[]>> = {
   submit: ['inactive'],
   load: ['inactive', 'loaded'],
@@ -169,7 +169,7 @@ function planCreate(
   const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(isBlank)
   if (!checked.ok && !isEmpty) return err(badUnit(unit, checked.error, texts))
   if (isTemplate(name) && input.verb !== 'submit') {
-    // Reject it here: fleetd would do so only after it has stored the template.
+    // Reject loading or starting a template here: fleetd would do so only after it has stored the template.
     return err({ kind: 'template-does-not-run', unit: name })
   }
   // Send an empty unit anyway, so that scripts get fleetd's original error message.

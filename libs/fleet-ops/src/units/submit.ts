@@ -17,7 +17,7 @@ import { planSubmission, type SubmissionStep, type SubmittingVerb, templatesNeed
 export type SubmittedUnit = StartingUnit & {
   /** Whether this call changed the unit's target state. */
   readonly isRetargeted: boolean
-  /** Whether the unit should have been replaced, but its target state does not allow this verb to do so. */
+  /** Whether the unit should have been replaced, but its target state does not allow this command to do so. */
   readonly isRefused: boolean
   /** The stored unit, if its text was kept; absent if a text was sent. */
   readonly kept?: FleetUnit | undefined
@@ -33,7 +33,7 @@ export type SubmitOptions = {
   readonly replace?: boolean | undefined
 }
 
-/** The target state that each verb sets. */
+/** The target state that each of the commands `submit`, `load` and `start` sets. */
 export const targetStateOf = { submit: 'inactive', load: 'loaded', start: 'launched' } as const
 
 type Observed = {

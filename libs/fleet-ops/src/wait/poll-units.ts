@@ -6,7 +6,7 @@ import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
 import type { UnitStatus } from './unit-status.ts'
 
-/** The condition that a wait is for. */
+/** The state that the polled units are expected to reach. */
 export type WaitGoal = 'loaded' | 'started' | 'stopped' | 'gone' | 'adopted' | 'condition'
 
 /** Progress of a wait, yielded before each pause. */
@@ -26,11 +26,11 @@ export type PollUnitsOptions<Event> = {
   readonly goal: WaitGoal
   /** Called with each new status of a unit until it returns the unit's final events. */
   readonly check: (name: string, status: UnitStatus, elapsedMs: number) => Promise<UnitCheck<Event>> | UnitCheck<Event>
-  /** Absent: no limit. */
+  /** How long to keep polling. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 
-/** The result of looking at a unit once. */
+/** The result of checking a unit's status once: whether the wait for it is over, and the events to yield. */
 export type UnitCheck<Event> = { readonly isDone: boolean; readonly events?: readonly Event[] }
 
 /** With more units than this, listing all units is cheaper than requesting each one. */

@@ -11,7 +11,7 @@ export type PollOptions<Event> = {
   readonly isRetryable: (error: unknown) => boolean
   readonly firstPauseMs: number
   readonly pauseMsMax: number
-  /** Absent: no limit. */
+  /** How long to keep polling. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 

@@ -13,32 +13,35 @@ export type StartOutcome =
   | { readonly kind: 'ended' }
   /** systemd skipped the unit because one of its conditions is not met. */
   | { readonly kind: 'skipped' }
-  /** `reason` is the last known one, for a state whose report has none. */
+  /** The start failed. `reason` is the last failure reason seen, for use if the agent's current report has none. */
   | { readonly kind: 'failed'; readonly reason?: UnitReason | undefined }
 
-/** The request whose outcome is awaited. */
+/** Describes the start or load request whose outcome the client waits for. */
 export type ExpectedStart = {
   readonly targetState: 'loaded' | 'launched'
   readonly options: readonly UnitOption[]
-  /** States with another hash belong to an older text. */
+  /** The hash of the unit file that must run. States with another hash belong to an older version of the file. */
   readonly expectedHash?: string | undefined
   /** The machine's state before the request. */
   readonly before?: FleetUnitState | undefined
-  /** ID of the order that starts the unit; absent if a change of its target state does. */
+  /** ID of the one-time start command (order); absent if the unit is started by a change of its target state. */
   readonly order?: string | undefined
   /** Names of the units that are started together with this one. */
   readonly together?: readonly string[] | undefined
-  /** How long an original agent has to bring the unit up. */
+  /** How long a machine that runs the original fleetd has to bring the unit up. */
   readonly originalTimeoutMs: number
 }
 
-/** Takes the machine's latest state and the time since fleet reported the unit as launched; `undefined` while pending. */
+/**
+ * Derives a start's outcome from a machine's latest unit state and the time since the launch; `undefined` while
+ * pending.
+ */
 export type StartChecker = (state: FleetUnitState, elapsedMs: number) => StartOutcome | undefined
 
 /** If a unit fails for lack of another one that is being started with it, allow this long for the agent's retry. */
 const dependencyGraceMs = 5000
 
-/** Creates the checker for one unit on one machine. */
+/** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
 export function createStartChecker(expected: ExpectedStart): StartChecker {
   const { targetState, expectedHash, before, order, together = [] } = expected
   const checkOriginal = createOriginalChecker(expected)
@@ -51,10 +54,10 @@ export function createStartChecker(expected: ExpectedStart): StartChecker {
       if (loadState === 'loaded') return { kind: 'up' }
       return elapsedMs < staleStateMs && isSameState(before, state) ? undefined : { kind: 'failed' }
     }
-    // An agent takes no order for a unit that it cannot load.
+    // An agent never accepts the one-time start command for a unit that it cannot load.
     if (order !== undefined && !hasTakenOrder(report, order))
       return loadState === 'loaded' || elapsedMs < staleStateMs ? undefined : { kind: 'failed' }
-    // While the agent's retry is running, the report has no reason, but the start still has the one of its failure.
+    // While the agent retries a start, the failure reason is only in `report.start`, not in `report.reason`.
     const blocker = (report.reason ?? report.start?.reason)?.about
     if (blocker !== undefined && together.includes(blocker)) {
       blockedSinceMs ??= elapsedMs
@@ -69,7 +72,7 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
   if (start === undefined || start.status === 'pending') return undefined
   if (start.status === 'failed') return { kind: 'failed', reason: start.reason }
   const { outcome = 'up' } = start
-  // The agent never takes `succeeded` back, but a caller that waits late must not hear that a crashed unit is up.
+  // A start stays `succeeded` even if the unit crashes later, so check systemd's state before reporting the unit as up.
   const hasCrashed = state.activeState === 'failed' || (!isUp(state) && reason !== undefined)
   return outcome === 'up' && hasCrashed ? { kind: 'failed' } : { kind: outcome }
 }

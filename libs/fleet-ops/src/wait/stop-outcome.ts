@@ -4,18 +4,18 @@ import { hasReachedState, isActive, isSameState, staleStateMs, type UnitStatus }
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
-  /** A global unit on original agents, which do not report when it has stopped. */
+  /** A global unit on machines with the original fleetd, which does not report when the unit has stopped. */
   | { readonly kind: 'unknown' }
   /** systemd refused or failed to stop the unit on these machines. */
   | { readonly kind: 'failed'; readonly states: readonly FleetUnitState[] }
 
-/** The request whose outcome is awaited. */
+/** Describes the stop or unload request whose outcome the client waits for. */
 export type ExpectedStop = {
   readonly targetState: 'loaded' | 'inactive'
   readonly isGlobal: boolean
   /** The unit's states before the request. */
   readonly before: readonly FleetUnitState[]
-  /** ID of the order that stops the unit; absent if a change of its target state does. */
+  /** ID of the one-time stop command (order); absent if the unit is stopped by a change of its target state. */
   readonly order?: string | undefined
 }
 
@@ -65,6 +65,7 @@ function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'f
   if (report === undefined || !isActive(state)) return 'stopped'
   const { job } = report
   if (isFromBefore || job?.result === 'running' || hasDoneStop(state)) return undefined
-  // If the last job is not a stop, the agent has yet to act, and any reason is about the old run.
+  // If the unit's last systemd job is not a stop, the agent has yet to act, and any failure reason predates the
+  // request.
   return job?.kind === 'stop' ? 'failed' : undefined
 }

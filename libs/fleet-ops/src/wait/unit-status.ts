@@ -4,7 +4,7 @@ import type { FleetUnit, FleetUnitState, UnitReason } from '@cluster/fleet-api/b
 export type UnitStatus = {
   /** Absent: the cluster has no such unit. */
   readonly unit?: FleetUnit | undefined
-  /** One for each machine that has the unit. */
+  /** The unit's published systemd states: one for each machine that has the unit. */
   readonly states: readonly FleetUnitState[]
 }
 
@@ -20,7 +20,7 @@ export const isActive = ({ activeState }: Pick<FleetUnitState, 'activeState'>): 
 export const isUp = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState === 'active' || activeState === 'reloading'
 
-/** The reason that the agent reported, or one derived from systemd's states. */
+/** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
 export function unitReasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {
   if (report?.reason !== undefined) return report.reason
   if (report?.job?.result === 'skipped')
@@ -39,10 +39,10 @@ export function hasReachedState(state: string, { unit, states }: UnitStatus, has
   return states.some((published) => published.machineId === unit.machineId && published.hash === hash)
 }
 
-/** Agents report no verdict on a load or a stop. For this long, an unchanged state may predate the request. */
+/** Agents report no result for a load or a stop. For this long after the request, an unchanged state may be stale. */
 export const staleStateMs = 2000
 
-/** Whether a machine reports the same activity, invocation, job and reason as before. */
+/** Whether a unit's active state, systemd invocation ID, last job and failure reason are the same as before. */
 export const isSameState = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>
   before?.activeState === activeState &&
   before.report?.invocation === report?.invocation &&

@@ -21,7 +21,7 @@ export type StartingUnit = {
   readonly expectedHash?: string | undefined
   /** The unit's states before the request. */
   readonly statesBefore: readonly FleetUnitState[]
-  /** ID of the order that starts the unit; absent if a change of its target state does. */
+  /** ID of the one-time start command (order); absent if the unit is started by a change of its target state. */
   readonly order?: string | undefined
   /** For a global unit: wait for this machine only. */
   readonly onlyOn?: string | undefined
@@ -30,7 +30,7 @@ export type StartingUnit = {
 export type StartWaitOptions = {
   /** `loaded`: wait only until systemd has loaded the units. */
   readonly targetState: 'loaded' | 'launched'
-  /** Absent: no limit. */
+  /** How long to wait for the units to start. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -102,7 +102,8 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
     const { machineId } = stored
     const state = states.find((each) => each.machineId === machineId)
     if (state === undefined) {
-      // Ask even if the unit has a machine: it stays assigned to a lost machine if it fits nowhere else.
+      // Ask fleetd whether the unit is schedulable even if it has a machine: it stays assigned to a lost one if no
+      // other fits.
       const explanation = await why(elapsedMs)
       if (isUnschedulable(explanation)) return await unschedulable(context, unit, explanation)
     }
@@ -113,7 +114,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
     const events: StartEvent[] = []
     if (reachedMs === undefined && hasReachedState(targetState, status, unit.expectedHash)) {
       reachedMs = elapsedMs
-      // A unit that an order restarts was launched all along, so its `reached` event waits until it is up.
+      // In a one-time restart the unit stays `launched` throughout, so its `reached` event is delayed until it is up.
       if (order === undefined) events.push(reached)
     }
     if (state === undefined || (reachedMs === undefined && state.report === undefined)) return { isDone: false, events }
@@ -155,7 +156,7 @@ function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOpti
   }
 }
 
-/** Puts a reason that the checker found into the state, where the agent's own reasons are. */
+/** Builds one machine's start result. A failure reason from the outcome is copied into the state's agent report. */
 function resultOf(state: FleetUnitState, outcome: StartOutcome): MachineStartResult {
   const reason = outcome.kind === 'failed' ? outcome.reason : undefined
   return { outcome, state: reason === undefined ? state : { ...state, report: { ...state.report, reason } } }
@@ -171,7 +172,7 @@ async function unschedulable(
   return { isDone: true, events: [{ kind: 'unschedulable', unit: name, isGlobal, answer, snapshot }] }
 }
 
-/** Without a timeout, an original agent has this long to bring a launched unit up, as with the original fleetctl. */
+/** Without a timeout, the original fleetd has this long to bring a launched unit up, as with the original fleetctl. */
 const originalStartTimeoutMs = 2000
 
 function checkerOn(
@@ -181,6 +182,7 @@ function checkerOn(
 ): StartChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
   const expected = { targetState, options, expectedHash, before, together, originalTimeoutMs: timeoutMs }
-  // A machine that receives the unit only now starts it for its target state, and never takes the order.
+  // A machine that is newly assigned the unit starts it because of its target state, so do not wait for the one-time
+  // command.
   return createStartChecker({ ...expected, order: before === undefined ? undefined : order })
 }

@@ -1,6 +1,8 @@
 /**
- * The agent loads, starts and stops the units that this machine should have, and carries out orders. It changes nothing
- * while the registry cannot be read or the machine is not registered. Source: docs/rules/fleet.md §6.
+ * The agent loads, starts and stops the units that this machine should have, and carries out orders (one-time start,
+ * stop
+ * or restart commands). It changes nothing while the registry cannot be read or the machine is not registered. Source:
+ * docs/rules/fleet.md §6.
  *
  * One round: observe the registry and systemd (`observe.ts`), plan (`target.ts`, `round-plan.ts`), and run the steps
  * (`step-runner.ts`). Each phase sends events to the state machines of the units (`unit-fsm.ts`).
@@ -83,7 +85,7 @@ export function createAgent(options: AgentOptions) {
     return sinceMs === undefined || clock.monotonicMs() - sinceMs < arrivalWindowMs
   }
 
-  /** Holds and releases starts as the plan says. Returns whether a reason to publish has changed. */
+  /** Records which unit starts the plan postpones, and why. Returns whether a reason changed and must be published. */
   const updateHolds = ({ held }: RoundPlan): boolean => {
     const before = new Map<string, string>()
     for (const [unit, { activity }] of managed.entries()) {
@@ -97,11 +99,11 @@ export function createAgent(options: AgentOptions) {
 
   /** Resolves to the time until the next round is due; `Infinity` if only the interval applies. */
   const reconcile = async (signal: AbortSignal): Promise<number> => {
-    // After a restart of fleetd, renew claims first: permits could expire while it registers and reads the registry.
+    // After fleetd restarts, renew the locks of `AtMostOne=true` units first: they could expire during registration.
     if (registrationStatus() === 'joining' || observed.view() === undefined) claims.keep(await runtimeCache.list())
     const view = observed.view()
     const status = registrationStatus()
-    // A missing view is not an empty one: running units keep running.
+    // An unreadable registry is not an empty one: running units keep running.
     if (view === undefined || status === 'joining') return Number.POSITIVE_INFINITY
     const runtimes = await runtimeCache.list()
     claims.keep(runtimes)

@@ -32,8 +32,9 @@ export type RetryDelaysInput = {
 }
 
 /**
- * The delay for each unit that must wait. An order is never delayed. A failed start is also retried at once when other
- * units are loaded, because its missing dependency may be among them.
+ * The retry delay of each unit in back-off. An operator's start, stop or restart command is never delayed. A failed
+ * start
+ * is also retried at once when other units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysOf(
   steps: readonly AgentStep[],

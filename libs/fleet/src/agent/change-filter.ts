@@ -20,7 +20,7 @@ export function affectsMachine({ units, keys, resync }: RegistryChange, input: C
   const isRelevant = (key: ParsedKey): boolean => {
     if (isWaiting && keyWakesWatcher(key, 'waiting-agent')) return true
     if (!keyWakesWatcher(key, 'agent')) return false
-    // A text that arrives after its units makes them readable.
+    // A unit file may reach the registry after the units that refer to its hash; only then can they be read.
     if (key.kind === 'unit-text') return [...units].some(isOurs)
     if ('unit' in key) return isOurs(key.unit)
     return !('machine' in key) || key.machine === ownId

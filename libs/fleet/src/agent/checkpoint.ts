@@ -26,7 +26,7 @@ const checkpointSchema = v.object({
   launched: byUnit,
   /** The launched units whose start request may not have reached systemd. */
   starting: v.array(v.string()),
-  /** For each unit, the ID of the last order taken, so that no order is carried out twice. */
+  /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
   orders: byUnit,
   /** Running units that the store has lost: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,

@@ -1,6 +1,8 @@
 /**
- * Keeps a claim in the store for each unit with `AtMostOne=true` that is loaded here, and turns every renewal into a permit
- * for the unit manager. The claim lives longer than the permit, so the unit has ended before another machine can claim it.
+ * Keeps a claim (a lock key with a TTL) in the store for each `AtMostOne=true` unit that is loaded here. Each renewal
+ * extends the unit's permit: the deadline at which the unit manager stops it. The claim lives longer than the permit,
+ * so
+ * the unit has ended before another machine can claim it.
  *
  * @see docs/decisions/020-at-most-one.md
  */
@@ -26,11 +28,11 @@ type Kept = {
   stopAtMs?: number | undefined
 }
 
-/** @param onChange called when the result of `of` may have changed */
+/** @param onChange called when this machine may have gained or lost the lock of an `AtMostOne=true` unit */
 export function createClaims(context: ControllerContext, onChange: () => void) {
   const { config, here, units, observed, events, clock, random } = context
   const registry = context.registry.claims
-  /** How long a unit may keep running after the last renewal of its claim. */
+  /** How long an `AtMostOne=true` unit may keep running after the last renewal of its lock key. */
   const permitMs = config.agentTtlSeconds * 1000
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
@@ -100,8 +102,8 @@ export function createClaims(context: ControllerContext, onChange: () => void) {
     keep(runtimes: ReadonlyMap<string, UnitRuntime>): void {
       for (const [unit, kept] of all) {
         const rules = runtimes.get(unit)?.atMostOne
-        // The grace period never shrinks: if a renewal's reply were lost, the claim could expire before the last
-        // permit.
+        // The stop grace period, which is part of the lock's TTL, never shrinks: if a renewal's reply were lost, the
+        // lock could expire while the unit may still run.
         if (rules !== undefined) kept.graceMs = Math.max(kept.graceMs, rules.graceMs)
         else {
           kept.isLoaded = false
@@ -116,7 +118,7 @@ export function createClaims(context: ControllerContext, onChange: () => void) {
         loops.add(loop)
       }
     },
-    /** The state of the unit's claim. `held` means that the unit has a valid permit now. */
+    /** The state of the unit's `AtMostOne=true` lock. `held` means that the unit may run on this machine now. */
     of(unit: string): ClaimOutcome {
       const kept = all.get(unit)
       if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }

@@ -34,7 +34,7 @@ export const agentControllers: ControllerFactory = (context) => {
   }
 
   const agentController: Controller = {
-    // An unregistered machine still renews its claims, and unloads duplicates if its ID is taken.
+    // An unregistered machine still renews its `AtMostOne` locks, and unloads duplicate units if its ID is taken.
     startsUnregistered: true,
     async run(signal) {
       await agent.run(signal)

@@ -15,7 +15,7 @@ export function createDataLossGuard(checkpointer: Checkpointer, events: Pick<Fle
   let latest = checkpointer.record().presenceRevision ?? 0
 
   return {
-    /** Call this with every view. @param resync whether the whole registry was read again */
+    /** Call this after every registry update. @param resync whether the whole registry was read again */
     observe(view: ClusterView, resync: boolean): void {
       const isKnown = (unit: string): boolean => view.units.has(unit) || view.unreadableUnits.has(unit)
       const { kept: before, launched } = checkpointer.record()

@@ -28,7 +28,7 @@ export type EndedRunInput = {
   readonly isLaunched: boolean
   /** The diagnosis, if the unit has a problem. */
   readonly reason: UnitReason | undefined
-  /** ID of the last order that was taken here. */
+  /** ID of the last start, stop or restart command that this machine has taken for the unit. */
   readonly order: string | undefined
   readonly here: MachineBoot
 }

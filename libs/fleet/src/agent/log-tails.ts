@@ -25,7 +25,7 @@ const readEveryMs = 10_000
 export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clock, onRead: () => void) {
   const known = new Map<string, LogTail>()
 
-  /** If the read times out, the reason is published without the lines first, and again when they arrive. */
+  /** If reading the journal times out, the failure is published without log lines first, and again when they arrive. */
   const read = async (unit: string, invocationId: string, tell: (lines: readonly string[]) => void): Promise<void> => {
     const limit = new AbortController()
     void clock.sleep(readTimeoutMs, limit.signal).then(() => limit.signal.aborted || tell([]))

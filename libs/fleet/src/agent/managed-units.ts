@@ -6,7 +6,7 @@ import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, nextUnitState, t
 /** The states of all units of this machine, by unit name. */
 export type ManagedUnits = ReturnType<typeof createManagedUnits>
 
-/** @param takenOrders by unit, the ID of the last order that an earlier fleetd process carried out */
+/** @param takenOrders by unit, the ID of the last start, stop or restart command that an earlier fleetd carried out */
 export function createManagedUnits(takenOrders: Readonly<Record<string, string>>) {
   const units = new Map<string, ManagedUnit>()
   const get = (unit: string): ManagedUnit => units.get(unit) ?? initialUnit
@@ -47,15 +47,15 @@ export type UnitSummary = {
   readonly hasStepFailed: boolean
   /** Hash of the text on disk, or of the text in the registry if the unit could not be loaded. */
   readonly hash: string | undefined
-  /** ID of the last order that the agent carried out or tried. */
+  /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly order: string | undefined
-  /** The step that failed, or the start that is held, with the reason. */
+  /** The systemd call that failed, or the start that the agent postpones, with the reason. */
   readonly problem: (Pick<UnitReport, 'job'> & { readonly reason: UnitReason }) | undefined
   /** Until this time a refused start is reported as still running: a missing dependency may be about to arrive. */
   readonly pendingUntilMs: number | undefined
 }
 
-/** How far apart the units of one command may arrive on a machine. */
+/** Units that one fleetctl command starts may reach a machine up to this long after each other. */
 export const arrivalWindowMs = 1000
 
 /** @param registryHash hash of the unit's text in the registry */
@@ -67,7 +67,7 @@ export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefine
     hasStepFailed: failure !== undefined,
     hash: hashOf(unit) ?? registryHash,
     order: unit.takenOrder,
-    // To a waiting client, a held start is a job that still runs.
+    // A start that the agent postpones is reported to clients as a systemd job that is still running.
     problem:
       activity.kind === 'held' ? { reason: activity.reason, job: { kind: 'start', result: 'running' } } : failure,
     pendingUntilMs:

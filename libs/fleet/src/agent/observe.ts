@@ -65,8 +65,8 @@ export function hashAndStateKey({ units }: ClusterView, unit: string): string {
 }
 
 /**
- * Marks the `AtMostOne=true` units that were stopped because their permit expired, and the units that depend on them, as
- * interrupted, so that the planner starts them again.
+ * Marks as interrupted the `AtMostOne=true` units that were stopped because their lock could not be renewed, and the
+ * units that depend on them, so that the planner starts them again.
  */
 export function observeInterruptions(
   managed: ManagedUnits,
@@ -98,8 +98,9 @@ export function observeInterruptions(
 }
 
 /**
- * For each unit, the latest order that the agent has not taken yet. The unit's state keeps it, because the order's key
- * may expire while the start is held.
+ * For each unit, the latest order (a one-time start, stop or restart) that the agent has not taken yet. The unit's
+ * state
+ * keeps it, because the order's key may expire while the start is postponed.
  *
  * @param wanted units that this machine should have
  * @param nowMs wall-clock time
@@ -113,7 +114,7 @@ export function dueOrders(
 ): readonly DueOrder[] {
   const due = new Map<string, DueOrder>()
   for (const { name, targetState } of wanted) {
-    // A unit that has moved here must not repeat an order that its previous machine carried out.
+    // A unit that has moved here must not repeat a start, stop or restart that its previous machine carried out.
     const inherited = view.units.get(name)?.ended?.order
     if (inherited !== undefined) managed.dispatch(name, { type: 'order-inherited', order: inherited })
     if (targetState !== 'loaded' && targetState !== 'launched') continue

@@ -41,7 +41,7 @@ const changesAtOnce = 5
 export const nextAllowedChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished): number =>
   busyUntilMs - (changesAtOnce - 1) * changeEveryMs
 
-/** The new `busyUntilMs` after a change was published. */
+/** Charges one published state change to the unit's rate limiter, and returns the new `busyUntilMs`. */
 export const rateLimitAfterChange = (
   { busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished,
   nowMs: number,

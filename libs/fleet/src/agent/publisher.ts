@@ -38,7 +38,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
   const refreshMs = refreshAfterMs(stateTtlSeconds)
   const report = createReporter(here, createLogTails(units, clock, trigger.notify))
   const published = new Map<string, LastPublished>()
-  /** The `ended` values that were written but are not in the view yet. */
+  /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()
 
   observed.onChange(({ keys, resync }) => {
@@ -66,7 +66,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
     }
   })
 
-  /** Makes one write, and returns the change to what is published of the unit. */
+  /** Makes one registry write for a unit, and returns the update to the record of what was last published. */
   const execute = async (
     task: PublicationTask,
     last: LastPublished,
@@ -123,7 +123,8 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
     if (view === undefined || registration.registrationStatus() !== 'registered') return retryAfterMs
-    // Read before systemd's state, so that an order is never reported as taken ahead of its job.
+    // Read the agent's state before systemd's, so that a start or stop command is never reported before its systemd
+    // job.
     const all = summaries()
     const runtimes = await runtimeCache.list()
     const nowMs = clock.monotonicMs()

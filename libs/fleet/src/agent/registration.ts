@@ -70,7 +70,7 @@ export function createRegistration(options: RegistrationOptions) {
     isDisplaced = false
     currentUntilMs = askedMs + ttlMs
     checkpointer.update({ presenceRevision: revision })
-    // A refresh causes no watch event, so the view would never catch up with its revision.
+    // A TTL refresh causes no watch event, so the registry cache would wait for its revision for ever.
     if (how !== 'refresh') observed.wrote(revision)
     if (how !== 'refresh' && how !== 'beat') events.registered({ machine: ownId, how })
     isRegistered = true
@@ -85,7 +85,8 @@ export function createRegistration(options: RegistrationOptions) {
     found.revision === checkpointer.record().presenceRevision ||
     found.value === inDoubt ||
     found.ttlSeconds === undefined ||
-    // This is the final heartbeat before a restart, whose reply was lost or which went to another store.
+    // The key is this machine's last heartbeat before fleetd restarted: its reply was lost, or it went to another
+    // store.
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const heartbeat = async (signal: AbortSignal): Promise<void> => {

@@ -114,7 +114,9 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
 
 type Diagnosis = { readonly reason?: UnitReason }
 
-/** Adds the verdict on the latest start. Its reason is left out while the report has one, to keep the value small. */
+/**
+ * Adds whether the latest start succeeded. Its failure reason is omitted if the state has one, to keep the value small.
+ */
 const withStart = (state: UnitState, start: UnitStart): UnitState => ({
   ...state,
   report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },

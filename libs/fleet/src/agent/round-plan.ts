@@ -1,6 +1,6 @@
 /**
- * Plans the agent's steps for one round: merges the scheduler's tasks with due orders, and holds back the starts that
- * must wait. Pure.
+ * Plans the agent's steps for one reconcile round: merges the scheduler's tasks with pending orders (an operator's
+ * one-time start, stop or restart), and postpones the starts that must wait. Pure.
  */
 
 import type { UnitOrder, UnitReason } from '@cluster/fleet-api'
@@ -14,7 +14,9 @@ import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
-/** A task of the agent, with the ID of the order that it carries out, if any. */
+/**
+ * A task of the agent. `order` is the ID of the operator's start, stop or restart command that it carries out, if any.
+ */
 export type AgentStep = UnitTask & { readonly order?: string }
 
 export type DueOrder = Pick<UnitOrder, 'kind'> & { readonly id: string; readonly unit: string }
@@ -42,7 +44,7 @@ export type RoundInput = {
 /** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
 export const awaitsFollowerKind = 'comes-along'
 
-/** Returns the steps and the held starts. `executeSteps` sorts the steps into phases. */
+/** Returns this round's steps, and the unit starts that are postponed. `executeSteps` sorts the steps into phases. */
 export function planRound(input: RoundInput): RoundPlan {
   const { tasks, orders, runtimes, view } = input
   const held = new Map<string, UnitReason>()
@@ -98,8 +100,9 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 
 /**
- * Attaches each order to the unit's start, stop or restart task, or adds a step for it. The target state wins: an order
- * does not start a unit that is about to be stopped or unloaded.
+ * Attaches each order (an operator's one-time start, stop or restart) to the unit's matching task, or adds a step for
+ * it.
+ * The target state wins: an order does not start a unit that is about to be stopped or unloaded.
  */
 function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): readonly AgentStep[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))
@@ -133,7 +136,7 @@ function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): Readon
   return found
 }
 
-/** Starts that would run a unit with `AtMostOne=true` which this machine has not claimed yet. */
+/** Starts that would run an `AtMostOne=true` unit whose cluster-wide lock this machine does not hold yet. */
 function* startsWithoutClaim(
   steps: readonly AgentStep[],
   { wanted, view, ownId, claimOf }: RoundInput,

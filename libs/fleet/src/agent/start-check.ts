@@ -37,7 +37,9 @@ export type StartCheckInput = {
 
 /** A service without readiness notification must stay active this long: many exit right after they are forked. */
 const minUptimeMs = 1000
-/** The same after a restart. One restart is no failure: a service is restarted behind a socket that arrives after it. */
+/**
+ * Minimum uptime after a restart. One restart is no failure: a service is restarted when its socket unit arrives late.
+ */
 const minUptimeAfterRestartMs = 3000
 /** A service that keeps restarting for this long has failed, even if systemd gives no reason. */
 const restartLoopMs = 8000
@@ -75,7 +77,7 @@ const pending: UnitStart = { status: 'pending' }
 const failed: UnitStart = { status: 'failed' }
 const succeeded = (outcome: UnitStart['outcome']): UnitStart => ({ status: 'succeeded', outcome })
 
-/** The check before systemd has accepted the start. Its states still describe an earlier run. */
+/** Judges a start that systemd has not accepted yet. The unit's systemd states still describe an earlier run. */
 function checkRequest(key: string, { state, hasStepFailed }: StartCheckInput): StartCheck | undefined {
   const job = state.report?.job
   if (job?.result === 'running') return job.kind === 'stop' ? undefined : { key, start: pending }
@@ -83,7 +85,7 @@ function checkRequest(key: string, { state, hasStepFailed }: StartCheckInput): S
   return hasStepFailed ? { key, start: failed } : undefined
 }
 
-/** The check after systemd has accepted the start. */
+/** Judges whether a start has succeeded, after systemd has accepted its job. */
 function checkJob(before: StartCheck, input: StartCheckInput): StartCheck | undefined {
   const { loadState, activeState, report: { job, reason, hasEnded: hasRunToEnd } = {} } = input.state
   const result = (start: UnitStart): StartCheck => ({ ...before, start, recheckAtMs: undefined })

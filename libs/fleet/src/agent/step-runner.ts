@@ -36,7 +36,7 @@ export function createStepRunner(options: StepRunnerOptions) {
   let isReloadPending = true
   let reloadBackOff: BackOff | undefined
 
-  /** The arguments are the starts and orders that are about to be sent to systemd. */
+  /** Saves the checkpoint, including the starts and operator commands that are about to be sent to systemd. */
   const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = []): void => {
     const all = managed.entries()
     const launched = all.flatMap(([unit, { lifecycle, refusal }]) =>

@@ -37,7 +37,7 @@ export type Activity =
 /** The last start job that systemd accepted from this process. `id` differs for each one. */
 export type StartJob = { readonly kind: 'none' } | { readonly kind: 'queued' | 'finished'; readonly id: number }
 
-/** A step that failed. It is reported until the target or the invocation changes. */
+/** A failed load, start, stop or unload. It is reported until the unit's hash, target state or invocation changes. */
 export type StepFailure = Pick<UnitReport, 'job'> & {
   readonly reason: UnitReason
   readonly target: string
@@ -51,15 +51,15 @@ export type ManagedUnit = {
   readonly startJob: StartJob
   readonly failure?: StepFailure | undefined
   readonly backOff?: BackOff | undefined
-  /** Since when systemd has refused to start this target. */
+  /** Since when systemd has refused to start the unit with this hash and target state. */
   readonly refusal?: { readonly target: string; readonly sinceMs: number } | undefined
   /** systemd's InvocationID, as last observed. */
   readonly invocation?: string | undefined
-  /** ID of the last order that the agent carried out or tried. */
+  /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly takenOrder?: string | undefined
-  /** An order that is not carried out yet. It is kept here because its key may expire first. */
+  /** An operator's start, stop or restart that is still pending. It is kept here because its key may expire first. */
   readonly dueOrder?: DueOrder | undefined
-  /** The unit has its permit back after an interruption, and its dependents were already marked for a restart. */
+  /** The fenced `AtMostOne=true` unit may run again, and its dependents were already marked for a restart. */
   readonly isResumed?: true | undefined
 }
 
@@ -88,15 +88,15 @@ export type UnitEvent =
   | { readonly type: 'interrupted' }
   | { readonly type: 'permit-checked'; readonly isResumed: boolean }
   | { readonly type: 'order-inherited'; readonly order: string }
-  // Decisions of a round.
+  // Events from the planning phase of a reconcile round.
   | { readonly type: 'order-due'; readonly order: DueOrder | undefined }
   | { readonly type: 'held'; readonly reason: UnitReason; readonly nowMs: number }
   | { readonly type: 'released' }
   | { readonly type: 'starting' }
   | { readonly type: 'round-ended' }
-  // Results of steps.
+  // Events for the results of load, start, stop and unload calls.
   | { readonly type: 'loaded'; readonly hash: string | undefined; readonly hasEndedElsewhere: boolean }
-  /** `launchedHash` is absent if the target state is only `loaded`, and an order started the unit. */
+  /** `launchedHash` is absent if the target state is only `loaded`, and a one-time start command started the unit. */
   | {
       readonly type: 'started'
       readonly jobId: number
@@ -200,7 +200,7 @@ const afterLoad = (before: Lifecycle, { hash, hasEndedElsewhere }: Extract<UnitE
     .with({ before: { kind: 'launched' } }, (load) => ({ ...load.before, hash }))
     .otherwise(() => ({ kind: 'loaded', hash }))
 
-/** A stop cancels a queued start job, and with it the refusal that the job was a retry of. */
+/** A stop cancels a queued start job, and clears the record that systemd refused an earlier start. */
 const afterStop = (unit: ManagedUnit): ManagedUnit => ({
   ...unit,
   startJob: noJob,

@@ -17,7 +17,9 @@ export const getBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) 
   return brake === undefined ? { kind: 'idle', released } : { kind: 'held', released, text: brakeText(brake), ...brake }
 }
 
-/** Releases only the machines that the brake holds now; machines that are lost later are held again. */
+/**
+ * Lets the engine move units off the lost machines that the reschedule brake holds now. Later losses are braked again.
+ */
 export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
   const view = await readView(1, signal)
   const brake = activeBrake(view)
@@ -28,8 +30,8 @@ export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, rea
 }
 
 /**
- * The brake record, if it still holds back a unit. A stale record is ignored: an original engine that has taken over
- * the lease neither obeys nor deletes it.
+ * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
+ * engine that has taken over the lease neither obeys nor deletes it.
  */
 export function activeBrake({ brake, machines, units }: ClusterView): BrakeRecord | undefined {
   const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
@@ -38,7 +40,7 @@ export function activeBrake({ brake, machines, units }: ClusterView): BrakeRecor
   return undefined
 }
 
-/** The `Warning` header that every list carries while the brake holds. */
+/** The `Warning` header of every list response while the brake keeps units from moving off lost machines. */
 export function brakeWarning(view: ClusterView): HttpHeaders {
   const brake = activeBrake(view)
   return brake === undefined ? [] : [['Warning', encodeWarning(`the brake holds: ${brakeText(brake)}`)]]

@@ -11,7 +11,7 @@ import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, noSuchUnit, requireReadableUnit } from './units.ts'
 
-/** Limit on compare-and-swap attempts, when other clients give orders for the same unit concurrently. */
+/** Limit on compare-and-swap attempts, when other clients start, stop or restart the same unit concurrently. */
 const attemptsMax = 10
 
 export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { name, input, signal, noteChange }) => {
@@ -32,7 +32,7 @@ export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { na
   return errorReply(409, `others give orders to ${name} all the time: try again`)
 }
 
-/** The reason why no agent would carry out the order; `undefined` if one will. */
+/** The reason why no agent would carry out this start, stop or restart command; `undefined` if one will. */
 async function whyUndeliverable(
   { machineId }: UnitOrder,
   unit: RegistryUnit,
@@ -60,7 +60,7 @@ async function whyUndeliverable(
 }
 
 /**
- * An ID greater than that of every earlier order for the unit, including those from machines whose clocks are ahead.
+ * An ID greater than that of every earlier command for the unit, including those from machines whose clocks are ahead.
  */
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)

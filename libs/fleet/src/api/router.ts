@@ -38,7 +38,7 @@ export type ApiOptions = ApiContext & {
 /** These routes diagnose a store that is down, so they must not wait for it. */
 export const pathsServedWithoutStore: readonly string[] = [routes.health.path, routes.store.path]
 
-/** The access that a right stands for, given `{name}` of the path. */
+/** Maps the permission that a route requires, and the `{name}` of its path, to the access that is authorized. */
 const accessOf: Readonly<Record<Right, (name: string) => FleetAccess | undefined>> = {
   none: () => undefined,
   read: () => ({ action: 'read' }),
@@ -107,7 +107,7 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
     const decision = decide(caller, access, fleetRules)
     rule = decision.rule
     if (decision.kind === 'deny') return denialReply(caller, access, rule)
-    // An agent's own rights limit its callers: the store would refuse the writes, possibly after the first of them.
+    // On an agent-only machine, refuse early what its certificate may not write: the store might refuse it halfway.
     if (options.agent === undefined || decide(agentPrincipal(options.agent), access, fleetRules).kind === 'allow')
       return
     rule = agentOnlyReason

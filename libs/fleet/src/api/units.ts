@@ -35,7 +35,7 @@ export function toFleetUnit(view: ClusterView, unit: RegistryUnit, at: 'list' | 
   } satisfies FleetUnit
 }
 
-/** Includes `cameFrom` only if the unit has moved. */
+/** The unit's machine, and its previous machine (`cameFrom`) if the unit has moved. */
 const placeOf = (machineId: string, cameFrom: string | undefined): Pick<FleetUnit, 'machineId' | 'cameFrom'> =>
   cameFrom === undefined || cameFrom === machineId ? { machineId } : { machineId, cameFrom }
 

@@ -34,7 +34,7 @@ export const whatIf: RouteHandler<'whatIf'> = async ({ readView, policy }, { inp
   }
 }
 
-/** The planner's changes for a question, and the first machine or unit in it that the cluster does not have. */
+/** Converts a what-if request to planner changes, and finds the first machine or unit in it that does not exist. */
 function changesOf(question: WhatIfQuestion, view: ClusterView) {
   if ('remove' in question) {
     const { remove } = question

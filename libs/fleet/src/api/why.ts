@@ -25,7 +25,7 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, sig
   return { ...told, summary, lines }
 }
 
-/** A line that says so if the brake keeps this unit on a lost machine. */
+/** A line of explanation if the reschedule brake keeps this unit on a lost machine; otherwise none. */
 function brakeLines(view: ClusterView, name: string): readonly string[] {
   const brake = activeBrake(view)
   const machine = view.units.get(name)?.machine

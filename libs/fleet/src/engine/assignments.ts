@@ -20,7 +20,7 @@ import { keyWakesWatcher } from '../registry/keys.ts'
 type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
 
 const writesAtOnce = 16
-/** How often the leader checks that the store still has the assignments that it wrote. */
+/** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
 const checkEveryMs = 60_000
 
 /** Runs until the signal fires. It sends no request while no machine has `agent_view = slice`. */
@@ -97,7 +97,8 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
   for (const key of keys) {
     if (!keyWakesWatcher(key, 'assignments')) continue
     if (key.kind === 'unit-state') {
-      // A machine knows the states that it has published, and no start waits for a global unit.
+      // Ignore state changes that no agent needs to read: a machine's own, and those of global units, which no start
+      // waits for.
       const unit = view.units.get(key.unit)
       const isOwn = unit?.machine === key.machine && view.states.get(key.unit)?.has(key.machine) === true
       if (!isOwn && unit?.requirements.global !== true) units.add(key.unit)
@@ -113,8 +114,8 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
 }
 
 /**
- * The encoded assignment of each such machine: units that are scheduled on it, that it still reports, that will follow
- * one of its units, and global units.
+ * For each machine with `agent_view = slice`, the encoded list of units to read: those scheduled on it, those that it
+ * still reports, those that will follow one of its units by `MachineOf=`, and global units.
  */
 function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): ReadonlyMap<string, string> {
   const slices = new Map<string, Map<string, number>>()

@@ -1,4 +1,7 @@
-/** Reports the brake's state: to the log, and to the registry, where every API and the next leader read it. */
+/**
+ * Reports whether the brake keeps units from moving after a mass loss of machines: to the log, and to the registry,
+ * where every API server and the next leader read it.
+ */
 
 import type { Revision } from '@cluster/kv'
 import { brakeText } from '@cluster/scheduler'
@@ -13,7 +16,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
   const { registry, events, clock } = context
   let loggedMachines = ''
   return {
-    /** Logs when the brake begins to hold, holds other machines, or lets go. */
+    /** Logs when the reschedule brake engages, applies to a different set of lost machines, or disengages. */
     log({ state, wasReleased }: BrakeVerdict): void {
       if (state.kind === 'held') {
         const machines = state.reason.lostMachines
@@ -36,7 +39,8 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
           if (written.ok) onWrite(written.value)
         }
       }
-      // A release applies to a machine only until it returns or has no units left.
+      // An operator's release of the reschedule brake applies to a lost machine only until it returns or has no units
+      // left.
       const release = view.brakeRelease
       if (release === undefined) return
       const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))

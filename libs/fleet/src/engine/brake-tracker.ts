@@ -1,7 +1,9 @@
 /**
- * The engine's state for the brake: when machines vanished, which moves were made, and which machines are held. Their
- * units stay until the machines return or an operator releases the brake. If only some return, the others are evaluated
- * again after one window. A new leader takes over the held machines from the registry. Pure; time is an argument.
+ * State of the reschedule brake, which keeps units in place when many machines are lost at once: when machines
+ * vanished,
+ * which moves were made, and which lost machines are held. Their units stay until the machines return or an operator
+ * releases the brake. If only some return, the others are evaluated again after one window. A new leader takes over the
+ * held machines from the registry. Pure; time is an argument.
  */
 
 import { type BrakePolicy, type BrakeReason, brake, type ClusterTask } from '@cluster/scheduler'
@@ -15,7 +17,7 @@ export type BrakeInput = {
   readonly placedUnits: number
   /** Number of units on each machine. */
   readonly unitsOn: ReadonlyMap<string, number>
-  /** Plans the tasks as if no lost machine were held. Called only when needed. */
+  /** Plans the tasks as if units could move off every lost machine. Called only when needed. */
   readonly preview: () => readonly ClusterTask[]
 }
 
@@ -26,7 +28,7 @@ export type BrakeVerdict = {
   readonly letGo: readonly string[]
   /** `as-before`: keep the published record, because the loss of the held machines is not confirmed at the moment. */
   readonly state: { readonly kind: 'idle' | 'as-before' } | { readonly kind: 'held'; readonly reason: BrakeReason }
-  /** Whether an operator has released a machine that was held. */
+  /** Whether an operator has allowed units to move off a lost machine on which the brake kept them. */
   readonly wasReleased: boolean
 }
 
@@ -37,8 +39,8 @@ export type BrakeVerdict = {
 const lossesMax = 10_000
 
 /**
- * While the brake holds, a preview only updates the count, so it is cached. Otherwise every returning machine would
- * cost a plan.
+ * While the brake is engaged, the dry-run plan only updates the reported number of moves, so it is cached this long.
+ * Otherwise every returning machine would cost a plan.
  */
 const previewEveryMs = 10_000
 
@@ -48,9 +50,9 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
   const lostAtMs = new Map<string, number>()
   let movedAtMs: number[] = []
   let held = new Set<string>()
-  /** When a held machine last returned. */
+  /** When one of the lost machines whose units the brake keeps in place last rejoined. */
   let returnedAtMs: number | undefined
-  /** Lost machines that are not held. The units that remain on them fit nowhere else so far. */
+  /** Lost machines whose units may move. The units that remain on them fit nowhere else so far. */
   let gone = new Set<string>()
   /**
    * Machines that were lost together, with more units than may move and nowhere to move them. Every round treats them
@@ -76,7 +78,7 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
         lostAtMs.delete(id)
       }
     },
-    /** Takes over the machines that the previous leader held. */
+    /** A new leader reads from the registry the lost machines whose units the previous leader kept in place. */
     takeOver(view: ClusterView): void {
       held = new Set([...held, ...(view.brake?.lostMachines ?? [])])
     },
@@ -108,7 +110,8 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
       if (held.size === 0) returnedAtMs = undefined
       const isStanding =
         braked.some((id) => held.has(id)) && (returnedAtMs === undefined || nowMs - returnedAtMs < policy.windowMs)
-      // For the brake, a held machine counts as lost just now, and a released one as lost long ago.
+      // Adjusts loss times: a machine that is already braked counts as lost now, one that an operator released as long
+      // ago.
       const adjusted = (id: string, atMs: number): number =>
         released.has(id) ? Number.NEGATIVE_INFINITY : held.has(id) ? nowMs : atMs
       const history = { lostAtMs: new Map(Array.from(lostAtMs, ([id, atMs]) => [id, adjusted(id, atMs)])), movedAtMs }
@@ -117,7 +120,8 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
       if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
       }
-      // A released machine counts neither as a loss nor for moves within the window.
+      // A machine that an operator has released counts toward neither of the brake's limits: lost machines and moved
+      // units.
       const tasks = (previewed?.tasks ?? []).filter(
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )

@@ -3,6 +3,6 @@ import type { ControllerFactory } from '../controller.ts'
 import { runAssignments } from './assignments.ts'
 import { createEngine } from './engine.ts'
 
-/** The engine and the writer of assignments. */
+/** The engine, and the loop that tells each machine with `agent_view = slice` which units to read. */
 export const engineControllers: ControllerFactory = (context) =>
   context.config.engineDisabled ? [] : [createEngine(context), { run: (signal) => runAssignments(context, signal) }]

@@ -52,7 +52,7 @@ export function createEngine(context: ControllerContext): Controller {
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
-    // A missing view is not an empty one: the engine decides nothing until the registry can be read again.
+    // An unreadable registry is not an empty one: the engine decides nothing until it can be read again.
     if (view === undefined) return intervalMs
     // Record the changes even if this round ends early, because the buffer returns them only once.
     const touched = changeBuffer.take(view)

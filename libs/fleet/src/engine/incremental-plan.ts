@@ -87,7 +87,7 @@ export function createIncrementalPlan(policy: Policy) {
     ].filter((change) => change !== undefined)
   }
 
-  /** Orphaned targets affect no other unit, so they are planned separately. */
+  /** `target` keys of units that no longer exist affect no other unit, so their removal is planned separately. */
   const orphanTasks = (now: ClusterView): readonly ClusterTask[] => {
     const orphanTargets = orphanTargetsOf(now)
     return orphanTargets.length === 0 ? [] : planCluster({ machines: [], units: [], orphanTargets }, policy).tasks

@@ -20,7 +20,10 @@ export type MachineLoss = {
  */
 export function createMachineLosses({ ttlMs, deletedGraceMs }: Readonly<Record<'ttlMs' | 'deletedGraceMs', number>>) {
   const losses = new Map<string, MachineLoss>()
-  /** When the observed event alone confirms the loss; `undefined` if the store had not been healthy long enough. */
+  /**
+   * The time from which the expiry or deletion of its key proves a machine lost; `undefined` after a recent store
+   * outage.
+   */
   const certainFromMs = (machine: string): number | undefined => {
     const loss = losses.get(machine)
     if (loss?.healthySinceMs === undefined || loss.atMs - loss.healthySinceMs < ttlMs) return undefined

@@ -13,7 +13,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
   const withoutReport = ({ report: _, ...state }: UnitState): UnitState => state
 
   return {
-    /** Single keys, for writes that need no particular order. */
+    /** Typed access to individual registry keys, for writes that need no particular order. */
     keys,
     /** Writes the machine key. Returns a conflict if the precondition fails. */
     writeMachine: (machine: MachineObject, ttlSeconds: number, onlyIf: Precondition, signal?: AbortSignal) =>
@@ -33,7 +33,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
     async refreshState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
       const legacy = keys.legacyUnitState(unit)
       const own = keys.unitState(unit, state.machine)
-      // If another machine has overwritten the shared key, its value stays until it expires.
+      // If another machine has overwritten the legacy `state/N` key, its value stays until it expires.
       if (hasLegacyStates && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
         await legacy.put(withoutReport(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }

@@ -13,10 +13,10 @@ import type { Keyspace } from './keyspace.ts'
 /** A unit's name, its text, and the hash of that text. */
 export type UnitContent = JobObject & { readonly text: string }
 
-/** TTL of a brake release. The engine deletes it earlier, when no released machine has units left. */
+/** TTL of an operator's release of the reschedule brake. The engine deletes it earlier, once the units have moved. */
 export const brakeReleaseTtlSeconds = 600
 
-/** Orders expire, so that a machine that returns after a long outage does not carry out stale ones. */
+/** Start, stop and restart commands expire, so that a machine that returns after a long outage runs no stale ones. */
 const orderTtlSeconds = 30
 
 export function createApiWrites(kv: Kv, keyspace: Keyspace) {
@@ -38,7 +38,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
   }
 
   return {
-    /** Single keys, for reads and writes that need no particular order. */
+    /** Typed access to individual registry keys, for reads and writes that need no particular order. */
     keys,
     /** Creates a unit. Its object is written last, because readers ignore the other keys until it exists. */
     async createUnit(content: UnitContent, targetState: TargetState, signal?: AbortSignal): Promise<void> {
@@ -59,8 +59,8 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
     },
     setTargetState,
     /**
-     * Writes an order for one machine, or for all that have the unit. Returns a conflict if another order was written to
-     * the same key meanwhile.
+     * Writes an order (a one-time start, stop or restart) for one machine, or for all that have the unit. Returns a
+     * conflict if another order was written to the same key meanwhile.
      * @param before the order that the key is expected to hold
      */
     giveOrder(unit: string, order: RegistryOrder, before: StoredOrder | undefined, signal?: AbortSignal) {

@@ -1,5 +1,5 @@
 /**
- * Claims on units with `AtMostOne=true`. A machine writes its own claim key and then checks for those of others, so of
+ * Claims: lock keys for `AtMostOne=true` units. A machine writes its own key and then checks for those of others, so of
  * two concurrent attempts at least one sees the other. No machine needs the right to write another machine's key.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
@@ -11,7 +11,7 @@ export type Claim = {
   readonly machine: string
   /** Distinguishes a restarted fleetd from another machine with the same ID. */
   readonly bootId: string
-  /** Differs for each attempt, so that a delayed request cannot touch a later claim. */
+  /** Differs for each attempt to take the lock, so that a delayed request cannot touch the key of a later attempt. */
   readonly token: string
 }
 
@@ -55,7 +55,7 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace) {
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
     },
-    /** Renews the claim's TTL. Resolves to `false` if the claim is gone. */
+    /** Renews the TTL of the unit's lock key. Resolves to `false` if the key is gone. */
     renew: async (claim: Claim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> =>
       (await keyOf(claim).refresh(textOf(claim), ttlSeconds, signal)).ok,
   }

@@ -33,7 +33,7 @@ export type RegistryUnit = Unit & {
   readonly ended?: EndedRun | undefined
 }
 
-/** An order with its target machine. Without `machine` it is for all machines that have the unit. */
+/** A one-time start, stop or restart command. Without `machine` it is for all machines that have the unit. */
 export type RegistryOrder = StoredOrder & { readonly machine?: string | undefined }
 
 /** A unit whose object or text cannot be decoded. Engine and agent leave it alone until it can. */
@@ -65,13 +65,13 @@ export type ClusterView = {
   readonly dynamicMetadata: ReadonlyMap<string, Readonly<Record<string, string>>>
   /** The cordon of each machine, also of unregistered ones. */
   readonly cordons: ReadonlyMap<string, Cordon>
-  /** Present while the engine's brake holds moves back. */
+  /** Present while the engine keeps units from moving because too many machines were lost at once. */
   readonly brake?: BrakeRecord | undefined
-  /** Present while an operator has released the brake for some machines. */
+  /** Present while an operator allows units to move off some lost machines despite the reschedule brake. */
   readonly brakeRelease?: BrakeRelease | undefined
   /** The published unit states, by unit name and then by machine ID. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
-  /** The unexpired orders of each unit, oldest first. */
+  /** The unexpired start, stop and restart commands of each unit, oldest first. */
   readonly orders: ReadonlyMap<string, readonly RegistryOrder[]>
   readonly lease?: RegistryLease | undefined
   /** 0 if no engine has written its version yet. */
@@ -131,7 +131,7 @@ export function currentStateOf(view: StatesView, unit: RegistryUnit): TargetStat
   return state.loadState === 'error' ? 'inactive' : 'loaded'
 }
 
-/** The targets of units that do not exist. */
+/** The placements in `job/N/target` keys whose unit does not exist. */
 export const orphanTargetsOf = ({ leftovers }: ClusterView): readonly Placement[] =>
   [...leftovers].flatMap(([unit, { machine }]) => (machine === undefined ? [] : [{ unit, machine }]))
 

@@ -54,7 +54,7 @@ export type MachineObject = {
   readonly version: string
   /** Absent if the original fleetd wrote the value. */
   readonly hostName?: string | undefined
-  /** The machine has `agent_view = slice`, so the leader must write an assignment for it. */
+  /** The machine has `agent_view = slice`: it reads only its own units, which the leader must list for it. */
   readonly seesSlice?: true | undefined
 }
 
@@ -228,7 +228,9 @@ export type EndedRun = {
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
   readonly reason?: UnitReason | undefined
-  /** ID of the last order that the machine had taken, so that the next machine does not repeat it. */
+  /**
+   * ID of the last start, stop or restart command that the machine took, so that the next machine does not repeat it.
+   */
   readonly order?: string | undefined
 }
 
@@ -283,7 +285,10 @@ const cordonSchema = anyCaseObject({ drain: booleanField })
 
 export const decodeCordon = (value: string): Decoded<Cordon> => parseStored(cordonSchema, value)
 
-/** The published state of the brake while it holds moves back, since `sinceMs` (wall-clock time). Not in fleet. */
+/**
+ * Published while the engine keeps units on lost machines after a mass loss. `sinceMs` is wall-clock time. Not in
+ * fleet.
+ */
 export type BrakeRecord = BrakeReason & { readonly sinceMs: number }
 
 /** Encodes the value of `brake/held`. */

@@ -19,7 +19,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'engine')
 
   return {
-    /** Single keys, for controllers that run on the leader. */
+    /** Typed access to individual registry keys, for controllers that run on the leader. */
     keys,
     /** Places a unit that has no machine yet. */
     schedule: (unit: string, machine: string, signal?: AbortSignal) =>
@@ -45,7 +45,11 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       await key.put(engineVersion, { onlyIf: { kind: 'absent' }, signal })
     },
 
-    /** Reduces an unchanged brake release to these machines and renews its TTL, or deletes it if there are none. */
+    /**
+     * Narrows an operator's release of the reschedule brake to these machines and renews its TTL, or deletes it if
+     * there
+     * are none. The write applies only if the stored value is still `before`.
+     */
     narrowBrakeRelease(before: BrakeRelease, machines: readonly string[], signal?: AbortSignal) {
       const key = keys.brakeRelease()
       const onlyIf = key.holds(before)
@@ -53,13 +57,15 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       return key.put({ machines }, { onlyIf, ttlSeconds: brakeReleaseTtlSeconds, signal })
     },
 
-    /** Reads the stored assignment of each machine. */
+    /** Reads, for each machine with `agent_view = slice`, the stored list of units that it must read. */
     async readAssignments(signal: AbortSignal): Promise<Map<string, Pick<KvEntry, 'value' | 'revision'>>> {
       const { entries } = await kv.range(keyspace.slices, signal)
       const byMachine = entries.map((entry) => [entry.key.split('/').at(-2) ?? '', entry] as const)
       return new Map(byMachine.filter(([machine, { key }]) => key === keyspace.assignment(machine)))
     },
-    /** Replaces a machine's assignment if its revision is still `before`. `undefined` means absent, for both. */
+    /**
+     * Replaces a machine's list of units to read if its revision is still `before`. `undefined` means absent, for both.
+     */
     swapAssignment: (machine: string, before: Revision | undefined, after: string | undefined, signal: AbortSignal) =>
       keys.assignment(machine).set(after, { onlyIf: atRevision(before), signal }),
 

@@ -36,7 +36,9 @@ export type SliceOptions = FollowOptions & {
 const readAllEveryMs = 600_000
 const retryMs = 1000
 
-/** Like `follow` of `@cluster/kv`, for one machine's slice. Units are read separately, so a view may mix revisions. */
+/**
+ * Like `follow` of `@cluster/kv`, for only the keys of one machine. Units are read separately, so revisions may mix.
+ */
 export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOptions): AsyncGenerator<FollowUpdate> {
   const { machine, signal, clock, random } = options
   const slice = createSliceReader(kv, keyspace, options)
@@ -102,8 +104,9 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
   return {
     forget: () => units.clear(),
     /**
-     * Reads the units that are older than the assignment requires. It reads one at a time, because a thousand machines
-     * may do so at once.
+     * Reads again each unit whose cached copy is older than the revision that the leader lists for it. It reads one at
+     * a
+     * time, because a thousand machines may do so at once.
      */
     async read(update: FollowView): Promise<FollowView> {
       const isRewound = update.resync && update.revision < mirror.revision()

@@ -7,14 +7,14 @@ import type { Keyspace } from './keyspace.ts'
 
 type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 
-/** The kinds of keys that list `Writer` among their writers. */
+/** Typed accessors for the registry keys that one part of fleetd (API, engine or agent) may write. */
 export type KeyClient<Writer extends KeyWriter> = {
   readonly [Name in keyof RegistryKeys as Writer extends RegistryKeys[Name]['writers'][number] ? Name : never]: (
     ...args: PathArgs<RegistryKeys[Name]['path']>
   ) => KeyHandle<KeyValueOf<Name>>
 }
 
-/** A client for the keys of one writer. */
+/** Creates typed accessors for the registry keys that one part of fleetd (API, engine or agent) may write. */
 export function createKeyClient<Writer extends KeyWriter>(kv: Kv, { prefix }: Keyspace, by: Writer): KeyClient<Writer> {
   const own = keyDeclarations.filter(([, { writers }]) => writers.includes(by))
   const handles = own.map(([name, { path, codec }]) => {

@@ -17,7 +17,7 @@ export type KeyWatcher =
   | 'engine'
   /** The agent of the machine that the key's unit belongs on or, if it names no unit, of the machine that it names. */
   | 'agent'
-  /** Every agent that holds a start back. */
+  /** Every agent that postpones a unit's start until something changes on another machine. */
   | 'waiting-agent'
   /** The leader's writer of assignments, which makes machines with `agent_view = slice` read the key. */
   | 'assignments'
@@ -28,7 +28,7 @@ export type Codec<Value> = {
   readonly decode: (text: string) => Result<Value, DecodeError>
 }
 
-/** One kind of key. */
+/** Declares one kind of registry key: its path template, codec, writers and watchers. */
 export type KeyDeclaration = {
   /** The tag of the parsed key. */
   readonly kind: string
@@ -49,7 +49,7 @@ const unitState = { encode: codec.encodeUnitState, decode: codec.decodeUnitState
 
 /** The keys of a revoked machine expire at the latest after this time. */
 const ttlSecondsMax = 300
-/** A claim lasts as long as its unit may take to stop. */
+/** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
 const claimSecondsMax = 3600
 
 type Put = Parameters<NonNullable<AgentRight['put']>>[0]
@@ -185,7 +185,7 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
-  /** The moves that the brake holds back. */
+  /** Present while the engine keeps units from moving because too many machines were lost at once. */
   brake: {
     kind: 'brake',
     path: '/brake/held',
@@ -209,7 +209,7 @@ export const registryKeys = {
     codec: { encode: codec.encodeAccess, decode: (text) => ok(codec.decodeAccess(text)) },
     writers: ['api'],
   },
-  /** A password hash. Beside the prefix, because agents can read everything below it. */
+  /** A password hash. It is outside the registry's prefix, because agents can read everything below that. */
   password: { kind: 'password', path: '-passwords/{id}', codec: plainText, writers: ['api'] },
   /** A request for log lines from this machine: see `remote-logs.ts`. */
   logQuestion: {
@@ -219,7 +219,9 @@ export const registryKeys = {
     writers: ['api'],
     wakes: ['assignments'],
   },
-  /** The reply to such a request. Beside the prefix, so that no machine's watch receives it. */
+  /**
+   * The reply to a request for log lines. It is outside the registry's prefix, so that no machine's watch receives it.
+   */
   logAnswer: {
     kind: 'log-answer',
     path: '-answers/{id}',
@@ -271,7 +273,7 @@ export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])
 
 const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
 
-/** Whether a change of this kind of key wakes the watcher. */
+/** Whether a change to this kind of registry key triggers a reconcile round of the given loop. */
 export const keyWakesWatcher = ({ kind }: { readonly kind: string }, watcher: KeyWatcher): boolean =>
   watchersByKind.get(kind)?.includes(watcher) === true
 

@@ -147,14 +147,14 @@ const sanitizeReason = (reason: UnitReason): UnitReason => ({
 
 const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : sanitizeLine(text))
 
-/** The IDs of orders are times in milliseconds since 1970. */
+/** The ID of a start, stop or restart command is its time in milliseconds since 1970. */
 export const isOrderId = (id: string): boolean => /^\d{1,13}$/.test(id)
 
 const dayMs = 86_400_000
 
 /**
- * Whether an order's time is plausible, allowing a day of clock skew. An order from the far future would block all
- * later ones.
+ * Whether the time in the ID of a start, stop or restart command is plausible, allowing a day of clock skew. A command
+ * from the far future would block all later ones.
  */
 export const isPlausibleOrderTime = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
 

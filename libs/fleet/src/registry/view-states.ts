@@ -1,4 +1,4 @@
-/** Builds the unit states and orders of a view. */
+/** Decodes the keys of unit states and of one-time start, stop and restart commands for a `ClusterView`. */
 
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
@@ -58,6 +58,6 @@ export function createViewStates({ report, usable }: ViewProblems) {
   }
 }
 
-/** An order for one machine and an order for all may have the same ID, so the machine breaks the tie. */
+/** A command for one machine and a command for all may have the same ID, so the machine breaks the tie. */
 const byOrderId = (one: RegistryOrder, other: RegistryOrder): number =>
   one.id < other.id || (one.id === other.id && (one.machine ?? '') < (other.machine ?? '')) ? -1 : 1

@@ -52,7 +52,7 @@ const roleSchema = v.object({
   permissions: v.nullish(v.object({ kv: v.nullish(v.object({ read: patterns, write: patterns }), {}) }), {}),
 })
 
-/** The auth API over a requester. All methods throw `V2ApiError`. */
+/** Creates the client for etcd's `/v2/auth` API: users, roles and enabling auth. All methods throw `V2ApiError`. */
 export function createV2Auth(requester: Requester): V2Auth {
   const ask = async (method: V2Call['method'], path: string, { signal }: V2Signal = {}, json?: object) => {
     const target = `/v2/auth/${escapePath(path)}`

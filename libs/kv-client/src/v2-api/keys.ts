@@ -62,7 +62,7 @@ export type V2Keys = {
   readonly watch: (key: string, options?: V2WatchOptions) => AsyncIterable<V2Event>
 }
 
-/** The keys API over a requester. All methods throw `V2ApiError`. */
+/** Creates the client for etcd's `/v2/keys` API. All methods throw `V2ApiError`. */
 export function createV2Keys(requester: Requester): V2Keys {
   const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.send(call))
   return {

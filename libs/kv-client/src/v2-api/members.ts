@@ -10,7 +10,7 @@ import type { Requester, V2Call } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
-  /** Hexadecimal, without leading zeros. */
+  /** The member ID in hexadecimal, without leading zeros. */
   readonly id: string
   /** Empty until the member has started. */
   readonly name: string
@@ -44,7 +44,7 @@ const memberSchema = v.pipe(
 export const parseMembers = (text: string): readonly V2Member[] =>
   parseBody(v.object({ members: optionalArray(memberSchema) }), text).members
 
-/** The members API over a requester. All methods throw `V2ApiError`. */
+/** Creates the client for etcd's `/v2/members` API. All methods throw `V2ApiError`. */
 export function createV2Members(requester: Requester): V2Members {
   const ask = async (status: number, call: V2Call, options?: V2Signal): Promise<string> => {
     const answer = await requester.send({ ...call, target: `/v2/members${call.target}`, signal: options?.signal })

@@ -20,7 +20,7 @@ export type V2Call = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** The escaped path and query. */
   readonly target: string
-  /** `shown` is the text for `onRequest`, if that differs because it has a password. */
+  /** The request body. If it contains a password, `shown` is a masked copy for the `onRequest` debug callback. */
   readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown?: string } | undefined
   /** The request is not idempotent, so it is not retried if it may have arrived. */
   readonly isOnce?: boolean
@@ -37,7 +37,7 @@ export type Requester = ReturnType<typeof createRequester>
 /** Minimum timeout for the response headers of a watch. */
 const longPollToHeadersMs = 30_000
 
-/** Creates the requester that all APIs of one client share. */
+/** Creates the object that sends HTTP requests with endpoint failover; the keys, members and auth APIs share it. */
 export function createRequester(client: HttpClient, options: V2ApiOptions) {
   const { requestTimeoutMs = 1000, onRequest, random } = options
   const authorization = basicAuthorization(options)

@@ -39,7 +39,10 @@ export type V2Api = AsyncDisposable & {
   readonly keys: V2Keys
   readonly members: V2Members
   readonly auth: V2Auth
-  /** Corrects a kvd cluster's time by its members' clocks, and returns the correction in milliseconds. Not in etcd. */
+  /**
+   * Resets a kvd cluster's replicated clock to its members' system clocks; returns the shift in ms. etcd has no such
+   * call.
+   */
   readonly resetClock: (options?: V2Signal) => Promise<number>
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>

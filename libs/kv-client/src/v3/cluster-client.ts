@@ -17,7 +17,7 @@ type MemberCallOptions = {
   readonly signal?: AbortSignal | undefined
   /** The call may be retried on another member even if it may have been executed. */
   readonly isIdempotent: boolean
-  /** See `CallOptions` of `@cluster/grpc`. */
+  /** Half-close the gRPC stream only after the response has arrived; see `CallOptions` of `@cluster/grpc`. */
   readonly endsAfterAnswer?: boolean | undefined
 }
 

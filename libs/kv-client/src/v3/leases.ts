@@ -25,7 +25,9 @@ export type Leases = {
   readonly refresh: (key: Key, value: string, ttlSeconds: number) => Promise<Revision | undefined>
   /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
   readonly secondsLeft: (leases: readonly LeaseId[]) => Promise<TtlByLease>
-  /** Like `secondsLeft`, but for a short lease it returns the full TTL from the lease ID, without a request. */
+  /**
+   * The TTL of each lease. A short lease has its full TTL encoded in its ID, which saves the LeaseTimeToLive request.
+   */
   readonly lifetimes: (leases: readonly LeaseId[]) => Promise<TtlByLease>
 }
 

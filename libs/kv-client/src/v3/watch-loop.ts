@@ -24,7 +24,7 @@ type WatchOptions = Omit<ClientContext, 'members'> & {
   readonly after: Revision
   /** The ID of the cluster that `after` belongs to, if known. */
   readonly clusterId: bigint | undefined
-  /** See `WatchOptions` of `@cluster/kv`. */
+  /** Selects the keys whose delete events must tell lease expiry from deletion; see `WatchOptions` of `@cluster/kv`. */
   readonly needsExpiry: (key: Key) => boolean
   readonly signal: AbortSignal
 }
@@ -62,7 +62,8 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       throw new KvError('kv/unavailable', `${endpoint} ended the watch`)
     } catch (failure) {
       if (signal.aborted) return
-      // `checkHistory` failed, and it has already tried every member.
+      // No endpoint was chosen yet, so the error is from `checkHistory` (the compaction check), which tried every
+      // member.
       if (endpoint === undefined) throw failure
       const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
       if (!(error instanceof KvError) || isFinal(error)) throw error

@@ -1,6 +1,6 @@
 /**
- * Access limits that the embedding program sets for some clients. The gate sees a request after parsing, exactly as the
- * store will perform it, so the spelling of paths and fields cannot bypass it.
+ * Access limits that the embedding program sets for some clients. The filter sees a request after parsing, exactly as
+ * the store will perform it, so the spelling of paths and fields cannot bypass it.
  */
 import type { StoreRequest } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
@@ -8,9 +8,10 @@ import type { Command, Compare, Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
 /**
- * Returns the check for a client, or undefined if the client is unrestricted. The check returns the reason for a
- * refusal, or undefined. Keys and values are byte strings. While auth is enabled, a keys request with a password has
- * its user's rights instead.
+ * Returns the function that checks a client's requests, or undefined if the client is unrestricted. That function
+ * returns the reason for denying a request, or undefined. Keys and values are byte strings. While auth is enabled, a
+ * keys
+ * request with a password has its user's rights instead.
  */
 export type Gate = (
   client: Pick<Exchange, 'peer' | 'method'>,
@@ -21,7 +22,7 @@ export const createValueLookup =
   (key: ByteString): ByteString | undefined =>
     store.valueOf(`/1${key}`)
 
-/** @param command undefined for a read or a watch */
+/** Describes a keys request for the access check. @param command undefined for a read or a watch */
 export function describeRequest(
   store: Store,
   path: StorePath,
@@ -53,7 +54,8 @@ function replacedAt(store: Store, path: StorePath, compare: Compare | undefined)
   if (compare?.value !== undefined) return compare.value
   const value = store.valueOf(path)
   if (compare?.index === undefined) return value
-  // The index is in the future: this member lags, or the client is guessing the index of another client's next write.
+  // `prevIndex` is above the store's index: this member lags, or the client guesses the index of another client's
+  // write.
   if (compare.index > store.index) return value ?? ''
   if (value === undefined) return undefined
   const found = store.read(path, { isRecursive: false, isSorted: false })

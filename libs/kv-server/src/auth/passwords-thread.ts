@@ -15,8 +15,8 @@ export type ThreadHasherOptions = {
 
 export interface ThreadHasher extends PasswordHasher, AsyncDisposable {
   /**
-   * Starts the thread before it is needed. Starting it and compiling its code takes twice the processor time of the hash
-   * itself, which the first password would wait for.
+   * Starts the hashing thread early. Otherwise the first login would wait for the thread's start-up, which takes twice
+   * as long as the hash itself.
    */
   readonly prepare: () => void
 }

@@ -69,7 +69,7 @@ const atOnceMax = 4
  */
 const comparedAtOnce = 2
 
-/** Bounds for the delay of a refusal: longer than a hash takes, shorter than client timeouts. */
+/** Bounds for the delay before a failed login is answered: longer than a hash takes, shorter than client timeouts. */
 const refusalMs = { min: 300, max: 800 }
 
 type Check = {

@@ -61,7 +61,7 @@ export function createAuthRecords(store: Store): AuthRecords {
   }
 }
 
-/** The same records, every read counted in the stats of the store, as etcd reads them through it (§3.2). */
+/** Wraps the auth records so that each read counts in `/v2/stats/store`, as in etcd (docs/rules/etcd-v2.md §3.2). */
 export function countedReads(records: AuthRecords, store: Store): AuthRecords {
   const counted = <Value>(value: Value | undefined): Value | undefined => {
     store.countRead(value !== undefined)

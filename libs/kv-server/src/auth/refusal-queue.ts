@@ -1,19 +1,19 @@
 /**
- * Delays refusals until they are due, and sends at most a thousand per second. A client that guesses passwords retries
- * after each answer. The limit keeps its share of the event loop small, however many connections it has: Node accepts
- * one new connection per turn, so too many guesses would delay other clients for seconds.
+ * Delays the responses to failed logins, and sends at most a thousand per second. A client that guesses passwords
+ * retries after each response. The limit keeps its share of the event loop small, however many connections it has: Node
+ * accepts one new connection per event loop turn, so too many guesses would delay other clients for seconds.
  */
 import type { Timers } from '@cluster/replica/parts'
 
 const perTurn = 16
 const pauseMs = 16
 
-/** The list is compacted when this many of its entries have been sent. */
+/** Sent responses are removed from the front of the queue once there are this many. */
 const forgottenFrom = 1024
 
 export type RefusalQueueOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
 
-/** Returns the function that queues a refusal. Refusals are sent in the order in which they were queued. */
+/** Returns the function that queues the response to a failed login. Responses are sent in the order of queueing. */
 export function createRefusalQueue({ timers, monotonicMs }: RefusalQueueOptions) {
   let line: { readonly dueMs: number; readonly answer: () => void }[] = []
   let next = 0

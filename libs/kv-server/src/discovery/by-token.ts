@@ -64,7 +64,8 @@ export async function discoverByToken(options: TokenOptions): Promise<Discovered
     if (place !== undefined && (!hasRegistered || place.value !== own?.value)) throw registeredBefore(options)
     if (places.length === size) return { founders: foundersOf(places), isFounder: place !== undefined }
     if (own !== undefined && place === undefined) {
-      // Checked first, because a duplicate name would make the directory unusable for all members.
+      // Checked before registering, because a duplicate member name would make the discovery token unusable for all
+      // members.
       foundersOf([...places, own])
       candidate?.onRegister(own.id)
       hasRegistered = true
@@ -84,7 +85,9 @@ const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Re
   value: peerUrls.map((url) => `${name}=${url}`).join(),
 })
 
-/** The registrations within the cluster size. A lagging registry shows fewer of them, but never different ones. */
+/**
+ * Reads the first N registrations, where N is the cluster size. A lagging discovery service shows fewer, never others.
+ */
 async function readPlaces(options: TokenOptions) {
   const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
   if (!/^[1-9]\d*$/.test(size))

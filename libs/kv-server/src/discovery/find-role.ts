@@ -41,9 +41,9 @@ export type RoleOptions = {
 }
 
 export type FoundRole =
-  /** For `openServer`. */
+  /** Run as a member; `member` holds the settings for `openServer`. */
   | { readonly kind: 'member'; readonly member: Partial<MemberSettings> }
-  /** For `openProxy`. */
+  /** Run as a proxy; `peerUrls` is passed to `openProxy`. */
   | { readonly kind: 'proxy'; readonly peerUrls: readonly string[] }
 
 /** @throws KvServerError `kv-server/data-directory`, `kv-server/discovery-failed`, and as `findCluster` */

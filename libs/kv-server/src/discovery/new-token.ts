@@ -10,7 +10,7 @@ export const newTokenPath = '/new'
 const methods = ['GET', 'PUT', 'POST']
 const registryKey = '/_etcd/registry'
 
-/** The client needs write permission for the new key. */
+/** Serves `/new`, which creates a discovery token. The client needs write permission for the token's key. */
 export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
   return (exchange, _path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())

@@ -27,9 +27,10 @@ export interface Authorizer {
    */
   check(exchange: Exchange, access: Access, decide: (permission: Permission) => void): void
   /**
-   * For long-running answers: returns a function that tells whether the current users, roles and auth flag still allow
-   * the access. Call it in the same turn as `check`. It never hashes, so it returns false after a password change, and
-   * for a password that was sent while auth was disabled.
+   * For watches: returns a function that tells whether the current users, roles and auth flag still allow the access.
+   * Call it synchronously with `check`. It never hashes, so it returns false after a password change, and for a
+   * password
+   * that was sent while auth was disabled.
    */
   holdRights(exchange: Exchange, access: Access): () => boolean
 }

@@ -128,7 +128,7 @@ export function createHandler({
     const query = mark === -1 ? '' : target.slice(mark + 1)
     const isPlain = isPlainPath(sent)
     const path = isPlain ? sent : decodePath(sent)
-    // The HTTP layer of etcd refuses these before any handler: no cross-origin headers, no OPTIONS.
+    // etcd's HTTP server rejects malformed URLs before any handler runs, so they get no CORS or OPTIONS handling.
     if (path === undefined || (query !== '' && hasControlCharacter(query))) {
       respondBadRequest(asked)
       return

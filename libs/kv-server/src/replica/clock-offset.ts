@@ -1,9 +1,12 @@
-/** The record of the last clock reset: calendar time minus cluster time. It is a key, so snapshots and backups contain it. */
+/**
+ * Stores the correction from the last `/clock/reset`: the true time minus the members' shared clock (cluster time).
+ * It is a key, so snapshots and backups contain it.
+ */
 import type { Command, Store } from '@cluster/kv-store/v2'
 
 export const clockOffsetPath = '/0/clock_offset_ms'
 
-/** Records an offset. Uses one store index. */
+/** The command that stores the clock correction. Advances the store index by one. */
 export const clockOffsetCommand = (offsetMs: number): Command => ({
   kind: 'set',
   path: clockOffsetPath,
@@ -13,5 +16,5 @@ export const clockOffsetCommand = (offsetMs: number): Command => ({
   isRefresh: false,
 })
 
-/** 0 if the clock was never reset. */
+/** The stored correction of the cluster's clock; 0 if the clock was never reset. */
 export const readClockOffsetMs = (store: Store): number => Number(store.valueOf(clockOffsetPath) ?? 0)

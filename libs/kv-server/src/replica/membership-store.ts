@@ -56,7 +56,9 @@ function commandsOf(change: LoggedChange): readonly Command[] {
   }
 }
 
-/** The store commands for entry 1 or a membership change. Empty for any other entry. */
+/**
+ * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
+ */
 export function memberCommandsOf({
   index,
   kind,

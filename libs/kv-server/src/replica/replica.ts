@@ -8,7 +8,9 @@ import type { ReplicaPort, Settled as SettledWith } from '@cluster/replica/parts
 /** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */
 export type Settled = SettledWith<Outcome>
 
-/** Ids are hex, in the shortest form. Errors are `KvServerError`s. */
+/**
+ * The Raft-replicated store as the API handlers see it. IDs are hex without leading zeros; errors are `KvServerError`s.
+ */
 export interface Replica extends ReplicaPort<Command, Outcome> {
   readonly store: Store
 }

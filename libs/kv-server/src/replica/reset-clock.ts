@@ -1,12 +1,12 @@
-/** The way back from a wrong cluster time. */
+/** Corrects the clock that the members share for TTLs, after it has diverged from the true time. */
 import { KvServerError } from '../errors.ts'
 import { clockOffsetCommand } from './clock-offset.ts'
 import { commit } from './commit.ts'
 import type { Replica } from './replica.ts'
 
 /**
- * Sets the time that the store shows, and continues from at a cold start, to the wall clocks of a majority. Every key keeps
- * its remaining TTL.
+ * Resets the cluster's clock to the wall clocks of a majority of members. This changes the expiration times in
+ * responses, and the time used after a restart of all members. Every key keeps its remaining TTL.
  *
  * @returns by how many milliseconds the time has moved; negative if it was ahead
  * @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`

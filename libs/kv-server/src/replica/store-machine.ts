@@ -16,7 +16,7 @@ import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
 
 export type StoreMachine = StateMachine<Command, Outcome> & {
-  /** The recorded clock offset. It is cached, because every answer needs it. */
+  /** The correction from the last clock reset. It is cached, because every response needs it for expiration times. */
   readonly clockOffsetMs: () => number
 }
 

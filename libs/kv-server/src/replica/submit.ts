@@ -3,7 +3,7 @@ import type { Command } from '@cluster/kv-store/v2'
 import type { Caller } from '@cluster/replica/parts'
 import type { Replica, Settled } from './replica.ts'
 
-/** Calls back exactly once, in the same turn in which the outcome was computed. */
+/** Runs the command and calls `settle` exactly once, before any later command is applied. */
 export function submit(replica: Replica, command: Command, settle: (settled: Settled) => void, caller?: Caller): void {
   if (command.kind !== 'get') {
     replica.propose(command, settle, caller)

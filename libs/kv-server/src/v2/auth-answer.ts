@@ -10,7 +10,7 @@ export const answer = (status: number, json: ByteString): Answer => ({ status, b
 /** A success without a body. */
 export const emptyAnswer: Answer = { status: 200, body: '' }
 
-/** An error in the HTTP request itself. */
+/** An error response for a malformed HTTP request, as opposed to a violation of the auth rules. */
 export const refuse = (status: number, message: ByteString): Answer => ({
   status,
   body: `{"message":"${escapeGoJson(message)}"}`,

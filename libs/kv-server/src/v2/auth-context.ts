@@ -8,9 +8,11 @@ import type { Replica } from '../replica/replica.ts'
 
 export type AuthContext = {
   readonly replica: Replica
-  /** Reads that are not counted in the stats, for a record that `readThroughLog` has just counted. */
+  /**
+   * Reads users and roles without counting in `/v2/stats/store`, after `awaitLinearizableRead` has counted the read.
+   */
   readonly records: AuthRecords
-  /** Reads that are counted in the stats. */
+  /** Reads users and roles, and counts each read in `/v2/stats/store`. */
   readonly counted: AuthRecords
   readonly hasher: PasswordHasher
 }

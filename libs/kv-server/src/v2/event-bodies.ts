@@ -6,9 +6,9 @@ import type { ByteString } from '@cluster/prelude'
 import { renderEvent } from './node-json.ts'
 
 export interface EventBodies {
-  /** The body for the writer. It is not added to the cache, where the garbage collector would have to copy it. */
+  /** The event's JSON for the client that made the write. It is not cached, which saves garbage collection work. */
   readonly textOf: (event: StoreEvent) => ByteString
-  /** The body for many recipients. A long one is encoded once, and all share the same buffer. */
+  /** The event's JSON for watchers. A long body is encoded once, and all watchers share the same buffer. */
   readonly sharedOf: (event: StoreEvent) => ByteString | Uint8Array
 }
 
@@ -25,11 +25,11 @@ const sharedFromBytes = 16 * 1024
 export function createEventBodies(clockOffsetMs: () => number, longBytesMax = 32 * 2 ** 20): EventBodies {
   const events = new Array<StoreEvent | undefined>(keptCount).fill(undefined)
   const texts = new Array<ByteString>(keptCount).fill('')
-  /** Oldest first. */
+  /** The cached buffers of long JSON bodies, oldest first. */
   const long = new Map<StoreEvent, Uint8Array>()
   let longBytes = 0
 
-  /** Each index has one event, so a slot is reused only after its event has left the history. */
+  /** Each store index has one event, so a cache slot is reused only after its event has left the watch history. */
   const slotOf = (event: StoreEvent): number => event.index & (keptCount - 1)
   const textOf = (event: StoreEvent): ByteString =>
     events[slotOf(event)] === event ? (texts[slotOf(event)] ?? '') : renderEvent(event, clockOffsetMs())

@@ -41,7 +41,7 @@ const refuse = (code: ApiErrorCode, cause: string): Refusal => ({ kind: 'refused
 
 const booleanFields = ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream'] as const
 
-/** The replica's `nowMs` and `clockOffsetMs`. */
+/** The members' shared clock, and the offset that converts it to calendar time. */
 type StoreTime = { readonly nowMs: number; readonly offsetMs: number }
 
 /**
@@ -127,7 +127,7 @@ function deleteOf({ path, form, compare }: Write): Command {
   return { kind: 'delete', path, isDirectory: isTrue(form.dir) === true, isRecursive: isTrue(form.recursive) === true }
 }
 
-/** etcd's overflow rules apply to the calendar time, and the deadline is stored in cluster time. */
+/** Converts a TTL to a deadline on the members' shared clock. etcd's overflow rules are applied in calendar time. */
 function deadlineAfter(ttl: bigint | undefined, { nowMs, offsetMs }: StoreTime, rule: DeadlineRule): DeadlineMs {
   const calendarMs = ttl === undefined ? undefined : deadlineOf(ttl, nowMs + offsetMs, rule)
   return calendarMs === undefined ? undefined : calendarMs - offsetMs

@@ -16,14 +16,14 @@ export type KeysAnswersOptions = {
   readonly sliced: SlicedAnswers
 }
 
-/** Writes the keys answers of one server. Each includes the cluster ID. */
+/** Writes the HTTP responses for `/v2/keys`. Each includes the cluster ID header. */
 export type KeysAnswers = {
   /** Header lines of a success: store index, then index and term of the log. */
   readonly headOf: (index: number, raftIndex: number, raftTerm: number) => string
   /**
-   * Answers with the outcome of a command or read, in the turn in which it was applied.
+   * Sends the result of a command or read. Call it before any later command is applied.
    *
-   * @param readAgain repeats the read and answers; called if a large answer had to be queued
+   * @param readAgain repeats the read and responds; called if a large response had to be queued
    */
   readonly outcome: (exchange: Exchange, path: StorePath, applied: Applied, readAgain: () => void) => void
   /** The start of an error's header lines, ending with `X-Etcd-Index: `. The caller appends the index. */

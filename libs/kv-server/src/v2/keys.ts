@@ -62,7 +62,7 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
       refuse(exchange, { code: 300, cause: causeOfFailure(settled.failure) })
       return
     }
-    // The answer is rendered in the same turn as the outcome, so it shows the state at that log position.
+    // The response is rendered before any later command is applied, so it shows the state at this log index.
     answers.outcome(exchange, path, settled, () => {
       if (command.kind === 'get') read(exchange, path, command)
     })
@@ -75,8 +75,8 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   }
 
   const watch = (exchange: Exchange, key: ByteString, path: StorePath, request: WatchRequest): void => {
-    // Derived from `path`, which the watch retains anyway. `key` is a slice of the request head, and would keep all of
-    // it in memory.
+    // The key is rebuilt from `path`, which the watch retains anyway. `key` is a substring of the request headers, and
+    // would keep all of them in memory.
     const held = key === '/' || (request.isRecursive && endsWithSlash(key)) ? `${path.slice(2)}/` : path.slice(2)
     const access = { kind: 'key', key: held, isWrite: false, isRecursive: request.isRecursive } as const
     watches.begin(exchange, path, request, authorizer.holdRights(exchange, access))

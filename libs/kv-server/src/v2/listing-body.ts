@@ -5,7 +5,7 @@ import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
 import { renderIndexes, renderKey, renderNode, renderNodeStart } from './node-json.ts'
 
-/** The body of an answer that may be too large for one turn. */
+/** A response body that is rendered in chunks, so that a large one does not block the event loop. */
 export interface SlicedBody {
   /** Whether `next` has returned the whole body. */
   readonly isComplete: boolean
@@ -17,7 +17,7 @@ export interface SlicedBody {
 /** A directory whose nodes are being written. */
 type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boolean }
 
-/** The answer to a read of `path`. */
+/** Starts rendering the JSON response to a read of the directory or large value at `path`. */
 export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): SlicedBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'

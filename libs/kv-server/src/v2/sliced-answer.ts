@@ -1,7 +1,8 @@
 /**
- * Answers with large directories and long values. The store returns them in slices of a few milliseconds, and they are
- * sent no faster than the client reads. An open read keeps the tree of its index in memory, so there are limits: only a
- * few at once, the others wait, and a client that stops reading is disconnected.
+ * Streams the responses for large directories and values. The store returns them in chunks, which are sent no faster
+ * than the client reads. An open read keeps old versions of keys in memory, so there are limits: only a few run at
+ * once,
+ * the others wait, and a client that stops reading is disconnected.
  */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
@@ -20,8 +21,8 @@ export type SlicedAnswersOptions = {
 
 export interface SlicedAnswers {
   /**
-   * Answers at once if the body can be rendered in one turn. Otherwise starts streaming it, or queues the request if
-   * too many large reads are open.
+   * Responds at once if the body fits in one chunk. Otherwise starts streaming it, or queues the request if too many
+   * large reads are open.
    *
    * @param readAgain repeats the read when a queued request is served; may call `send` again
    */

@@ -45,8 +45,8 @@ const bytesPerTurn = 4 * 2 ** 20
 const eventsPerRelief = 50
 
 /**
- * The limit for a reader's unwritten events, in addition to the watcher's own queue. A reader above it has fallen
- * behind.
+ * The limit for the unsent events of one watch request, in addition to the store's queue for that watcher. A client
+ * above it has fallen behind.
  */
 const pendingMax = 1000
 
@@ -58,7 +58,7 @@ type Reader = {
   readonly watcher: Watcher
   readonly answer: ResponseStream
   readonly isStream: boolean
-  /** For `batch=true`: the event with which a long poll from the next index would be answered at once. */
+  /** For `batch=true`: returns the next matching event after the given one, if the history already has it. */
   readonly eventAfter: ((event: StoreEvent) => StoreEvent | undefined) | undefined
   /** Whether the client still has read permission, which may have changed since the watch began. */
   readonly mayRead: () => boolean
@@ -67,7 +67,7 @@ type Reader = {
   written: number
   /** Backpressure: no more events are taken from the watcher until the client has read the previous ones. */
   isBlocked: boolean
-  /** Whether the reader is in the queue of those with events to write. */
+  /** Whether this watch request is queued for having its events written to the client. */
   isInLine: boolean
   isClosed: boolean
 }
@@ -78,9 +78,9 @@ export function createWatches({ replica, answers, bodies, timers }: WatchesOptio
   let line: Reader[] = []
   let next = 0
   let isScheduled = false
-  /** Counts the bytes of the current turn. */
+  /** The bytes written to watch clients in this event loop turn. */
   let writtenBytes = 0
-  /** The store's index when the queue was last empty, or `relieve` last ran. */
+  /** The store index when no watcher last had events to send, or when `relieve` last drained the watchers' queues. */
   let relievedAt = 0
 
   const close = (reader: Reader): void => {

@@ -8,12 +8,16 @@ import type { Slot } from './slot-table.ts'
 import type { ListedNode, ListedPart, Listing, ReadOptions } from './store-port.ts'
 import { liveEpoch, nodeAt, type Tree } from './tree.ts'
 
-/** The epoch that a listing reads at: the live tree at first, then a view once it needs more than one slice. */
+/**
+ * The MVCC version of the tree that a listing reads: the latest at first, then a pinned one if it needs several chunks.
+ */
 type ReadView = { epoch: number }
 
 type Slice = readonly (ListedNode | ListedPart)[]
 
-/** A slice also ends after this many bytes of values and paths. Full paths count, because responses contain them. */
+/**
+ * The size limit for the values and paths in one chunk of a listing. Full paths count, because responses contain them.
+ */
 const bytesPerSlice = 262_144
 const comparisonsPerSlice = 8192
 /** Larger values are returned in pieces of this size, which take about 4 ms to escape in the worst case. */
@@ -48,7 +52,7 @@ export function listNode(
       if (isComplete) return nothing
       const slice = slices.next()
       if (slice.done === true) close()
-      // Later slices are read in later event loop turns, so open a view to keep the listing consistent.
+      // The remaining chunks are read after other commands, so pin the current version of the tree to stay consistent.
       else if (view.epoch === liveEpoch) view.epoch = tree.openView()
       return slice.value
     },
@@ -65,7 +69,7 @@ type Frame = {
   next: Slot
 }
 
-/** Walks the subtree depth-first. Yields each full slice and returns the last one. */
+/** Walks the subtree depth-first. Yields each full batch of nodes, and returns the last batch. */
 function* walk(
   tree: Tree,
   top: Slot,
@@ -108,7 +112,7 @@ function* walk(
     // Yield the node before its value, so that little work is wasted if the client has disconnected.
     for (let at = 0; at < length; at += valueChunkBytes) {
       yield take()
-      // The value may have been overwritten since the last slice, so look up the view's version for each piece.
+      // The value may have been overwritten since the last chunk, so look up its pinned MVCC version for each piece.
       const more = tree.valuePart(tree.versionAt(slot, view.epoch), at, at + valueChunkBytes)
       slice.push({ more, bytesLeft: length - at - more.length })
       bytes += more.length
@@ -139,7 +143,9 @@ function* walk(
   return slice
 }
 
-/** Returns the children in byte order of their names. Yields empty slices to pause while it collects and sorts. */
+/**
+ * Returns the children in byte order of their names. Yields empty batches meanwhile, so the event loop is not blocked.
+ */
 function* sortedChildren(
   tree: Tree,
   directory: Slot,

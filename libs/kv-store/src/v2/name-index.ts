@@ -27,7 +27,7 @@ export class NameIndex {
   readonly #seed: number
   readonly #chunks: Uint32Array[] = [new Uint32Array(firstBuckets)]
   #bucketCount = firstBuckets
-  /** The bucket count at the start of this round of splits; the round doubles it. */
+  /** Linear hashing: the bucket count at the start of this round of bucket splits, which doubles it. */
   #half = firstBuckets
   #count = 0
 

@@ -1,4 +1,4 @@
-/** Rebuilds a store from a snapshot, one part at a time; see docs/formats/keyspace.md. */
+/** Rebuilds a store from a snapshot that arrives in chunks; see docs/formats/keyspace.md. */
 import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { StoreNode } from './event.ts'
@@ -30,7 +30,7 @@ export interface Restore {
 /** Starts a restore. The parts of the snapshot must be added in order. */
 export const createRestore = (options: StoreOptions = {}): Restore => new PartReader(options)
 
-/** A record whose payload continues in the next part. */
+/** A snapshot record whose payload continues in the next chunk. */
 type Unfinished = { readonly length: number; text: ByteString; readonly complete: (text: ByteString) => void }
 
 class PartReader implements Restore {

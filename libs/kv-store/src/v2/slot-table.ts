@@ -7,19 +7,25 @@ import { KvStoreError } from '../errors.ts'
 /** The index of a node in the table; 0 means no node. */
 export type Slot = number
 
-/** The word offsets within a slot. Some words are reused for directories, removed nodes and saved versions. */
+/**
+ * The offsets of the 32-bit fields in a node's slot. Directories, removed nodes and old MVCC versions reuse some
+ * fields.
+ */
 export const slotField = {
-  /** The parent directory. In a saved version: the node that it is a version of. */
+  /** The parent directory. In an old MVCC version of a node: the current node. */
   parent: 0,
   /** Siblings, in the order in which they were added. */
   next: 1,
   previous: 2,
   /**
-   * The next node in the name index's bucket. Also links the reclaim queue (removed nodes, saved versions) and the free
+   * The next node in the same hash bucket. Also links the garbage queue (removed nodes, old MVCC versions) and the free
    * list.
    */
   hashNext: 3,
-  /** Hash of (parent, name). Removed node: epoch of its removal. Saved version: words 4 and 5 are its deadline, a float64. */
+  /**
+   * Hash of (parent, name). Reused: a removed node stores its MVCC removal epoch, an old version its deadline (words 4,
+   * 5).
+   */
   hash: 4,
   nameRef: 5,
   /** The name's length in the low 24 bits, and `slotFlag` in the high 8. */
@@ -34,9 +40,11 @@ export const slotField = {
   descendantCount: 10,
   /** Bits 32 to 47 of createdIndex and of modifiedIndex. */
   indexHigh: 11,
-  /** The epoch in which the node was added. In a saved version: the last epoch in which it was current. */
+  /**
+   * The MVCC epoch in which the node was added. In an old version: the last epoch in which that version was current.
+   */
   createdEpoch: 12,
-  /** The node's newest saved version. In a saved version: the next older one. */
+  /** The head of the node's list of old MVCC versions. In an old version: the next older one. */
   version: 13,
   /** The node's position in the TTL heap; 0 if it has no deadline. */
   ttlPosition: 14,

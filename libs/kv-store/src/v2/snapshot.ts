@@ -1,4 +1,4 @@
-/** Serializes a store from a view, one part at a time; see docs/formats/keyspace.md. */
+/** Serializes a point-in-time copy of the store into snapshot chunks; see docs/formats/keyspace.md. */
 import { pureLatin1 } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
 import { nameLengthMask, type Slot, slotField } from './slot-table.ts'
@@ -11,7 +11,7 @@ import { varintBytesMax, writeVarint } from './varint.ts'
 /** The largest record header is an event's: four bytes, three floats and eight varints. */
 const recordHeadBytesMax = 4 + 3 * 8 + 8 * varintBytesMax
 
-/** Fills parts with records; a record whose bytes do not fit goes on in the next part. */
+/** Packs records into snapshot chunks; a record that does not fit continues in the next chunk. */
 class PartWriter {
   readonly bytes: Uint8Array
   at = partHeaderBytes
@@ -40,7 +40,7 @@ class PartWriter {
     return this.bytes.length - this.at
   }
 
-  /** Returns the finished part and starts the next one in the same buffer. */
+  /** Returns the finished snapshot chunk, and starts the next one in the same buffer. */
   take(): Uint8Array {
     this.bytes[0] = writtenVersion
     this.#view.setUint32(1, this.#number++, true)
@@ -53,7 +53,7 @@ class PartWriter {
 /** Copies bytes `from` to `to` of a record's payload into `target`. */
 type Payload = (from: number, to: number, target: Uint8Array, at: number) => void
 
-/** Encodes a snapshot: the tree as of `epoch`, and the index, counters and history as of this call. */
+/** Encodes a snapshot: the tree at MVCC version `epoch`, and the index, counters and history as of this call. */
 export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint8Array, void, void> {
   // Capture these now, because the generator does not run until its first part is requested.
   const header = [state.index, state.tree.nodeCount, ...counterNames.map((name) => state.counters[name])]
@@ -64,7 +64,9 @@ export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint
 export const encodeContentForHash = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
   encodeParts(state.tree, epoch, [state.index], [], new PartWriter(contentPartBytes))
 
-/** Fixed for all members, because part boundaries affect the bytes that are hashed. */
+/**
+ * The chunk size for state hashing. It is the same on all members, because chunk boundaries affect the hashed bytes.
+ */
 const contentPartBytes = 2 ** 17
 
 function* encodeParts(

@@ -15,7 +15,7 @@ export type ReadOptions = { readonly isRecursive: boolean; readonly isSorted: bo
 export type ListedNode = StoreNode & {
   /** The node's name in its directory. Empty for the requested node, which comes first. */
   readonly name: ByteString
-  /** Like `isPlain`, for the name. */
+  /** True if the name is known to need no JSON escaping. */
   readonly isNamePlain: boolean
   /** The depth below the requested node, which has depth 0. */
   readonly depth: number
@@ -36,8 +36,8 @@ export interface Listing {
   /** True once `next` has returned the last slice. */
   readonly isComplete: boolean
   /**
-   * Returns the next slice after a few milliseconds of work; it is empty while sorting. Make the first call before any
-   * other command is applied. Continue until `isComplete`, or cancel with `close`.
+   * Returns the next batch of nodes after a few milliseconds of work; it is empty while sorting. Make the first call
+   * before any other command is applied. Continue until `isComplete`, or cancel with `close`.
    */
   next(): readonly (ListedNode | ListedPart)[]
   close(): void
@@ -64,15 +64,15 @@ export type WatchOptions = {
 }
 
 /**
- * A registered watcher. The store fills its queue while it applies; the owner empties it. `wake` is called at most once
- * until the queue has been taken.
+ * A registered watcher. The store queues events as it applies commands, and the caller removes them with `take`. The
+ * `wake` callback is called at most once between two calls of `take`.
  */
 export interface Watcher {
   /** X-Etcd-Index of the answer: the index when the watch began. */
   readonly startIndex: number
   /** Removes and returns the queued events, oldest first. */
   take(): readonly StoreEvent[]
-  /** True once no more events will come: a one-shot watch has fired, or the watcher was overrun. */
+  /** True once no more events will come: a one-shot watch has fired, or the watcher was closed for missing events. */
   readonly isOver: boolean
   /** Whether the watcher was closed because it missed events. */
   readonly isOverrun: boolean
@@ -97,7 +97,7 @@ export interface Store {
    * not a directory. Not counted in the stats.
    */
   childrenOf(path: StorePath): readonly ByteString[] | undefined
-  /** `wake` may be called before `watch` returns only for a hit in the history. */
+  /** Registers a watcher. `wake` is called before `watch` returns only if the event history already has a match. */
   watch(path: StorePath, options: WatchOptions, wake: (watcher: Watcher) => void): WatchResult
   /**
    * The earliest deadline of any node, if there is one. Once it has passed, the caller proposes a `sync` and then

@@ -38,11 +38,11 @@ export type StoreOptions = {
    * fewer than 1,000. Must be the same on all members.
    */
   readonly historyBytesMax?: number
-  /** How many nodes one slice of a listing visits (default 2,000, about three milliseconds). */
+  /** How many nodes a directory listing visits before it yields (default 2,000, about three milliseconds). */
   readonly sliceNodesMax?: number
   /**
-   * How many removed nodes each command frees (default 8; a sync frees 512 times as many). This amortizes large
-   * deletes.
+   * How many deleted nodes each command frees (default 8; an expiry `sync` frees 512 times as many). This amortizes
+   * large deletes.
    */
   readonly reclaimSteps?: number
   /** The size of a snapshot part: 512 to 262,144 bytes (the default). */
@@ -104,7 +104,7 @@ export function createStoreState({
 /** `/`, `/0` and `/1` are the first three nodes and can be neither changed nor removed. */
 const lastReadOnlySlot: Slot = 3
 
-/** Sync commands are rare, so they can afford to free more nodes. */
+/** Expiry (`sync`) commands are rare, so each can afford to free more deleted nodes. */
 const reclaimFactorOfSync = 512
 
 export class TreeStore implements Store {
@@ -309,7 +309,7 @@ export class TreeStore implements Store {
     return slot <= lastReadOnlySlot ? this.#refuse(107, '/') : this.#refuse(105, path)
   }
 
-  /** Adds the node that the last walk did not find. */
+  /** Adds the node that the preceding path lookup (`walk`) did not find. */
   #add(
     action: 'set' | 'create',
     value: ByteString,
@@ -480,7 +480,7 @@ export class TreeStore implements Store {
     return { kind: 'refused', code, cause: clientPath(cause), index: this.index }
   }
 
-  /** The error for a failed `walk`: key not found, or not a directory. */
+  /** The error for a failed path lookup: key not found, or not a directory. */
   #refuseAtStop(path: StorePath): StoreRefusal {
     return this.#refuse(this.#tree.stop.code, path.slice(0, this.#tree.stop.end))
   }

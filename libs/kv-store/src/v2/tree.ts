@@ -17,13 +17,13 @@ import { TtlQueue } from './ttl-queue.ts'
 /** The node at the top, above `/0`, `/1` and `/2`. */
 export const rootSlot: Slot = 1
 
-/** The pseudo-epoch that selects the current tree instead of a view. */
+/** The MVCC version number that selects the current tree instead of a point-in-time view. */
 export const liveEpoch = Number.POSITIVE_INFINITY
 
 const slash = 47
 const nameBytesMax = nameLengthMask
 
-/** Where a failed `walk` stopped. */
+/** Where and why a path lookup failed. */
 export type LookupFailure = {
   /** The etcd error code: 100 (key not found) or 104 (not a directory). */
   code: 100 | 104
@@ -36,7 +36,7 @@ export type LookupFailure = {
 
 export type TreeOptions = { readonly codec: Latin1Codec; readonly hashSeed: number }
 
-/** Copies a node, or a saved version of one, into a `StoreNode`. */
+/** Copies a node, or an old MVCC version of one, from the typed arrays into a `StoreNode` object. */
 export const nodeAt = (
   tree: Tree,
   version: Slot,
@@ -53,16 +53,19 @@ export class Tree {
   readonly slots = new SlotTable()
   readonly slabs: ByteSlabs
   readonly ttl = new TtlQueue(this.slots)
-  /** Why the last `walk` returned 0. */
+  /** Where and why the last path lookup (`walk`) failed. */
   readonly stop: LookupFailure = { code: 100, directory: 0, start: 0, end: 0 }
   readonly #names: NameIndex
   readonly #openEpochs: number[] = []
-  /** Deadlines of removed nodes that have left the TTL heap but may still be visible in an open view. */
+  /** Deadlines of removed nodes that have left the TTL heap, but that a running snapshot or listing may still read. */
   readonly #lateDeadlines = new Map<Slot, number | undefined>()
   #epoch = 0
   #reclaimHead: Slot = 0
   #reclaimTail: Slot = 0
-  /** The descendant of the reclaim queue's head at which `reclaim` resumes; 0 for the head itself. */
+  /**
+   * Where `reclaim` resumes freeing a deleted subtree: a descendant of the first queued node, or 0 for that node
+   * itself.
+   */
   #reclaiming: Slot = 0
 
   constructor({ codec, hashSeed }: TreeOptions) {
@@ -123,8 +126,8 @@ export class Tree {
   }
 
   /**
-   * Adds the node that the last `walk` of this path did not find, and any missing parents. That walk must have stopped
-   * with code 100.
+   * Adds the node that the last lookup (`walk`) of this path did not find, and any missing parents. That lookup must
+   * have failed with code 100 (key not found).
    */
   addAtStop(path: ByteString, isDirectory: boolean, index: number): Slot {
     const existing = this.stop.directory
@@ -221,7 +224,7 @@ export class Tree {
   /** Updates the indexes of a file and keeps its value. */
   touch(slot: Slot, created: number, modified: number): void {
     if (this.#preserve(slot)) {
-      // The saved version now owns the value's bytes, so the node needs its own copy.
+      // The old MVCC version now owns the value's bytes, so the current node needs its own copy.
       const length = this.slots.get(slot, slotField.valueLength)
       const value = this.slabs.read(this.slots.get(slot, slotField.valueRef), length)
       const ref = this.slabs.allocate(length)
@@ -251,7 +254,7 @@ export class Tree {
       if (slots.get(slot, slotField.ttlPosition) !== 0) this.ttl.put(slot, undefined)
       this.#unlink(slot)
       const hasNothingBelow = !this.isDirectory(slot) || slots.get(slot, slotField.firstChild) === 0
-      // Saved versions that are not reclaimed yet refer to this slot, so it can be freed only if there are none.
+      // Old MVCC versions of the node refer to its slot, so the slot can be freed only if there are none.
       if (hasNothingBelow && slots.get(slot, slotField.version) === 0) {
         this.#release(slot)
         return
@@ -294,7 +297,7 @@ export class Tree {
     return this.slabs.read(this.slots.get(slot, slotField.nameRef), length)
   }
 
-  /** The value of a file, or of one of its saved versions. */
+  /** The value of a file, or of one of its old MVCC versions. */
   valueOf(version: Slot): ByteString {
     return this.slabs.read(this.slots.get(version, slotField.valueRef), this.slots.get(version, slotField.valueLength))
   }
@@ -354,17 +357,17 @@ export class Tree {
     if (at >= 0) this.#openEpochs.splice(at, 1)
   }
 
-  /** The first child that is visible in an epoch; 0 if there is none. */
+  /** The first child that exists at MVCC version `epoch`; 0 if there is none. */
   firstChild(directory: Slot, epoch: number): Slot {
     return this.#visible(this.slots.get(directory, slotField.firstChild), epoch)
   }
 
-  /** The next sibling that is visible in an epoch; 0 if there is none. */
+  /** The next sibling that exists at MVCC version `epoch`; 0 if there is none. */
   nextSibling(slot: Slot, epoch: number): Slot {
     return this.#visible(this.slots.get(slot, slotField.next), epoch)
   }
 
-  /** The version of a node that is visible in an epoch. */
+  /** The slot that holds the node's content as of MVCC version `epoch`. */
   versionAt(slot: Slot, epoch: number): Slot {
     let best = slot
     let version = this.slots.get(slot, slotField.version)
@@ -375,14 +378,14 @@ export class Tree {
     return best
   }
 
-  /** Whether the reclaim queue has entries. */
+  /** Whether deleted nodes or old versions are waiting to be freed. */
   get hasGarbage(): boolean {
     return this.#reclaimHead !== 0
   }
 
   /**
-   * Frees nodes and versions that no view can see. Does at most `stepsMax` steps; a step descends one level or frees
-   * one slot.
+   * Frees deleted nodes and old versions that no running snapshot or listing needs. Does at most `stepsMax` steps; a
+   * step descends one level or frees one slot.
    */
   reclaim(stepsMax: number): void {
     const slots = this.slots
@@ -427,8 +430,8 @@ export class Tree {
   }
 
   /**
-   * Saves the node's current version for open views; the version takes over the value's bytes. Returns false if no view
-   * needs it.
+   * Copy-on-write: saves the node's current version, with its value's bytes, for running snapshots and listings.
+   * Returns false if none needs it.
    */
   #preserve(slot: Slot): boolean {
     if (this.#openEpochs.length === 0) return false
@@ -488,7 +491,7 @@ export class Tree {
     }
   }
 
-  /** Unlinks a node from its sibling list, or a saved version from its node's version list. */
+  /** Unlinks a node from its sibling list, or an old MVCC version from its node's version list. */
   #unlink(slot: Slot): void {
     const slots = this.slots
     const parent = slots.get(slot, slotField.parent)

@@ -46,7 +46,7 @@ export class HubWatcher implements Watcher {
     this.#hub.remove(this)
   }
 
-  /** Closes the watcher as overrun. */
+  /** Closes the watcher, and marks it as having missed events. */
   end(): void {
     this.isOver = true
     this.isOverrun = true
@@ -104,7 +104,7 @@ export class WatcherHub {
     this.#countLength(watcher.path.length, -1)
   }
 
-  /** Closes all watchers as overrun. */
+  /** Closes all watchers, and marks them as having missed events. */
   endAll(): void {
     const watchers = [...this.#watchers.values()].flatMap((of) => [...of])
     for (const watcher of watchers) {

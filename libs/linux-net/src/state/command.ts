@@ -1,7 +1,7 @@
 /** One change of the kernel's state, and its text for `ip -batch`, `bridge -batch` and for people. */
 import type { Address, ForwardingEntry, Link, Neighbour, Route } from './network-state.ts'
 
-/** One change. All commands but `add-link` are idempotent; deleting a missing object succeeds. */
+/** One `ip` or `bridge` command. All but `add-link` are idempotent; deleting a missing object succeeds. */
 export type NetworkCommand =
   | { readonly kind: 'add-link'; readonly link: Link }
   | { readonly kind: 'delete-link'; readonly device: string }
@@ -22,7 +22,7 @@ export type NetworkCommand =
   | { readonly kind: 'replace-forwarding-entry'; readonly entry: ForwardingEntry }
   | { readonly kind: 'delete-forwarding-entry'; readonly entry: ForwardingEntry }
 
-/** The program that understands a command. */
+/** Which iproute2 program runs a command: `bridge` for FDB entries, otherwise `ip`. */
 export const programOf = (command: NetworkCommand): 'ip' | 'bridge' =>
   command.kind === 'replace-forwarding-entry' || command.kind === 'delete-forwarding-entry' ? 'bridge' : 'ip'
 

@@ -17,7 +17,7 @@ export type InterfaceOptions = {
   readonly family?: 'ipv4' | 'ipv6' | 'both'
 }
 
-/** The chosen link. */
+/** The network interface chosen for traffic to the other machines, with its addresses. */
 export type ExternalInterface = {
   readonly device: string
   readonly index: number

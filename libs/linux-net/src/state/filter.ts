@@ -11,7 +11,7 @@ export type FilterMode = 'nft' | 'iptables'
 export type OverlayFilter = {
   /** The whole overlay: `10.5.0.0/16`. */
   readonly network: string
-  /** This machine's part of it: `10.5.34.0/24`. */
+  /** This machine's subnet of the overlay network: `10.5.34.0/24`. */
   readonly subnet: string
   /**
    * Masquerade packets that leave the overlay (except multicast), and packets from outside to other machines' subnets.
@@ -40,8 +40,8 @@ export type FilterPlan = {
 }
 
 /**
- * How our table and chains are called: `cluster-overlay-10.5.0.0-16`, `CLU-NAT-10.5.0.0-16`. Chain names of iptables have
- * at most 28 characters: IPv6 networks appear as a hash.
+ * The names of our nftables table and iptables chains: `cluster-overlay-10.5.0.0-16`, `CLU-NAT-10.5.0.0-16`. iptables
+ * chain names have at most 28 characters, so an IPv6 network appears as a hash.
  */
 export function filterNames(network: string) {
   const v6 = network.includes(':')
@@ -54,7 +54,7 @@ export function filterNames(network: string) {
   } as const
 }
 
-/** The lines that {@link ObservedFilter} has when the filter is as it should be. */
+/** The firewall rules that a network should have, as lines in the format of {@link ObservedFirewallRules}. */
 export const filterLines = (filter: OverlayFilter, mode: FilterMode): readonly string[] =>
   mode === 'nft' ? nftLines(filter) : iptablesLines(filter)
 

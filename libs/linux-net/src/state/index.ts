@@ -19,7 +19,7 @@ export {
 } from './network-state.ts'
 export type { OwnedDevice, Ownership } from './ownership.ts'
 
-// For sibling packages: routes of flannel, and the port of the udp tunnel.
+// For other @cluster packages: helpers to identify overlay routes, and the interface of the UDP tunnel.
 
 export { adoptedRoutes, routeProtocol } from './ownership.ts'
 export type {

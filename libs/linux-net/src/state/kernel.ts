@@ -1,6 +1,6 @@
 /**
- * The port to a machine's kernel: observe, apply, and watch for changes. `openKernel` is the real one and
- * `createModelKernel` the fake.
+ * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes. `openKernel`
+ * is the real implementation and `createModelKernel` the fake.
  */
 import type { NetworkCommand } from './command.ts'
 import type { FilterMode, ObservedFilter, OverlayFilter } from './filter.ts'
@@ -49,14 +49,16 @@ export type RouteLookup = {
   readonly source?: string | undefined
 }
 
-/** A change that this port did not make. The caller should observe again. */
+/** A change to the kernel's network state that another program made. The caller should read the state again. */
 export type KernelChange = {
   readonly kind: 'link' | 'address' | 'route' | 'neighbour' | 'forwarding' | 'unknown'
   /** The line that `ip monitor` printed, for the log. */
   readonly text: string
 }
 
-/** The packet filter part of the port. All methods are idempotent. */
+/**
+ * The part of the `Kernel` interface that manages firewall rules (nftables or iptables). All methods are idempotent.
+ */
 export interface KernelFilter {
   /** Which packet filter the rules go into; decided once, at the first use. */
   mode(signal?: AbortSignal): Promise<FilterMode>
@@ -72,9 +74,9 @@ export interface KernelFilter {
 }
 
 /**
- * A machine's kernel. It is level-triggered: `changes` only says that `observe` is due. Between observations, `known`
- * tracks the port's own commands, so a peer's change needs no new one: `apply(diff(desired, kernel.known() ?? await
- * kernel.observe(…), ownership).commands)`.
+ * A machine's kernel networking. It is level-triggered: `changes` only says that `observe` is due. In between, `known`
+ * caches the state, including our own commands, so a peer's change needs no new read:
+ * `apply(diff(desired, kernel.known() ?? await kernel.observe(…), ownership).commands)`.
  */
 export interface Kernel extends AsyncDisposable {
   /**
@@ -93,7 +95,7 @@ export interface Kernel extends AsyncDisposable {
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
-  /** Deletes everything that the ownership says is ours: devices, addresses, routes, neighbours, entries, and the networks' rules. */
+  /** Deletes all devices, addresses, routes, neighbours, FDB entries and firewall rules that `ownership` selects. */
   removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly Failure[]>
   readonly filter: KernelFilter
 }

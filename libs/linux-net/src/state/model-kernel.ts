@@ -1,4 +1,4 @@
-/** The fake {@link Kernel}: a model of a machine's network in memory, for tests of whatever is written against the port. */
+/** The fake {@link Kernel}: an in-memory model of a machine's network, for tests of code that uses that interface. */
 import { batchLine, type NetworkCommand } from './command.ts'
 import { planRemoval } from './diff.ts'
 import { type FilterMode, filterLines, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
@@ -12,7 +12,7 @@ import { PendingChange } from './pending-change.ts'
 export interface ModelKernel extends Kernel {
   /** The whole current state. */
   state(): NetworkState
-  /** The rules by network. */
+  /** The firewall settings currently applied, by overlay network CIDR. */
   filters(): ReadonlyMap<string, OverlayFilter>
   /** Simulates an outside change, which `changes` reports. */
   disturb(...commands: readonly NetworkCommand[]): void

@@ -1,5 +1,5 @@
 /**
- * A model of how the kernel applies commands. The fake kernel uses it, and so does the real port for its cached state.
+ * A model of how the kernel applies `ip` commands. The fake kernel uses it, and the real adapter for its cached state.
  */
 
 import type { NetworkCommand } from './command.ts'
@@ -20,7 +20,7 @@ import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
 /** Why the model rejects a command, with the error text that the kernel would give. */
 export type ModelRefusal = { readonly reason: FailureReason; readonly text: string }
 
-/** A machine's network that changes with each command. */
+/** An in-memory model of a machine's links, addresses, routes and neighbours, updated by each command. */
 export class ModelNetwork {
   readonly #links = new Map<string, Link>()
   readonly #addresses = new Map<string, Address>()
@@ -74,7 +74,7 @@ export class ModelNetwork {
     return this.#addresses.has(`${device} ${address}`)
   }
 
-  /** Does a command as the kernel would. `undefined`: done, or nothing had to be done. */
+  /** Applies a command as the kernel would. Returns the kernel's error, or `undefined` on success or a no-op. */
   apply(command: NetworkCommand): ModelRefusal | undefined {
     this.#state = undefined
     switch (command.kind) {
@@ -176,7 +176,7 @@ export class ModelNetwork {
     return undefined
   }
 
-  /** The link that a gateway is on: the kernel puts it into a route that was made without one. */
+  /** The device through which a gateway is on-link. The kernel fills it in when a route is added without a device. */
   #deviceTowards(gateway: string | undefined): string | undefined {
     const target = gateway === undefined ? undefined : parsePrefix(gateway)
     if (target === undefined) return undefined

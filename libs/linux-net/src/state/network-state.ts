@@ -26,7 +26,7 @@ export type Link = {
   readonly kind: string
   readonly mtu: number
   readonly up: boolean
-  /** In a desired link, absent means any address. */
+  /** The MAC address. In a desired link, absent means that any MAC address is acceptable. */
   readonly mac?: string | undefined
   readonly vxlan?: VxlanOptions | undefined
   /** The interface index; only on observed links. */
@@ -57,9 +57,9 @@ export type Route = {
    * A number or a kernel name: `kernel`, `boot`, `static`, `156`. A desired route defaults to the ownership's protocol.
    */
   readonly protocol?: string | undefined
-  /** Absent: 0 (IPv6: 1024, which is what the kernel makes of 0). */
+  /** The route's metric. Absent means 0; for IPv6 it means 1024, because the kernel turns 0 into that. */
   readonly metric?: number | undefined
-  /** `link`, `host`; absent: global. */
+  /** The route's scope, `link` or `host`; absent for global scope. */
   readonly scope?: string | undefined
   /** The route type, such as `blackhole` or `unreachable`; absent for unicast. Set only on observed routes. */
   readonly type?: string | undefined

@@ -40,7 +40,7 @@ export type Ownership = {
 /** The protocol number of the overlay's routes. Free in iproute2's table and used by no routing daemon known to us. */
 export const routeProtocol = '156'
 
-/** Why a device with an owned name belongs to another program; `undefined` if it is owned. */
+/** Explains why a device that has one of our device names belongs to another program; `undefined` if it is ours. */
 export function foreignDeviceReason(
   link: Link,
   owned: OwnedDevice,
@@ -96,7 +96,8 @@ const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 
 /**
- * The routes that are owned only through `adoptedProtocols`, so that the caller can log them before it changes them.
+ * The existing routes, such as upstream flanneld's, that we take over through `adoptedProtocols`, for the caller to
+ * log.
  */
 export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: Ownership): readonly Route[] {
   const networks = parsePrefixes(ownership.networks)

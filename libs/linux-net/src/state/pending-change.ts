@@ -1,7 +1,10 @@
 /** Coalesces change notifications for one consumer. */
 import type { KernelChange } from './kernel.ts'
 
-/** Holds at most one change. Two changes merge into one, of kind `unknown` if their kinds differ. */
+/**
+ * Holds at most one undelivered kernel change notification. Two merge into one, of kind `unknown` if their kinds
+ * differ.
+ */
 export class PendingChange {
   #waiting: KernelChange | undefined
   #wake: () => void = () => undefined

@@ -79,5 +79,7 @@ export type UdpTunnelOptions = {
   readonly isBundling?: boolean
 }
 
-/** Opens a tunnel. The app supplies this function, bound to its worker file. */
+/**
+ * Opens the UDP tunnel. The application supplies this function, because only it knows the worker thread's file path.
+ */
 export type OpenUdpTunnel = (options: UdpTunnelOptions) => Promise<UdpTunnel>

@@ -11,11 +11,11 @@ import { bundleHeaderBytes, isTransportChecksumRight } from './segment.ts'
 const tcpAcknowledge = 0x10
 const tcpPush = 0x08
 const doNotFragment = 0x4000
-/** The kernel takes a UDP bundle of at most this many packets (UDP_MAX_SEGMENTS before Linux 6.9). */
+/** The kernel accepts a UDP GSO packet of at most this many segments (UDP_MAX_SEGMENTS before Linux 6.9). */
 export const bundlePacketsMax = 64
 const totalBytesMax = 0xffff
 
-/** The bundle being built. One instance is reused, so that packets cause no allocation. */
+/** Merges consecutive packets of one flow into a large GRO packet. One instance is reused, to avoid allocations. */
 export class GroBundle {
   readonly #view: DataView
   #isUdpTaken: boolean
@@ -30,7 +30,9 @@ export class GroBundle {
   #lastFlags = 0
   packets = 0
 
-  /** @param isUdpTaken whether the kernel takes bundles of UDP (Linux 6.2) */
+  /**
+   * @param isUdpTaken whether the kernel accepts merged (GSO) UDP packets on a TUN device, as Linux 6.2 and later do
+   */
   constructor(view: DataView, isUdpTaken: boolean) {
     this.#view = view
     this.#isUdpTaken = isUdpTaken
@@ -40,7 +42,7 @@ export class GroBundle {
     return this.#headerBytes
   }
 
-  /** Stops merging UDP packets, after the kernel rejected a UDP bundle. */
+  /** Stops merging UDP packets, after the kernel rejected a merged (GSO) UDP packet. */
   refuseUdp(): void {
     this.#isUdpTaken = false
   }
@@ -49,7 +51,7 @@ export class GroBundle {
     return this.#protocol === protocolUdp
   }
 
-  /** Starts a new bundle with this packet. */
+  /** Starts a new merged (GRO) packet, with the packet at offset `at` as its first segment. */
   begin(at: number): void {
     const view = this.#view
     this.packets = 1
@@ -66,11 +68,11 @@ export class GroBundle {
     if (!this.#isClosed && this.#protocol === protocolTcp) this.#note(view.getUint8(at + 33))
   }
 
-  /** Appends a packet; false if it does not continue the bundle. */
+  /** Merges the packet at offset `at` into the current GRO packet; false if it is not the next one of the same flow. */
   append(at: number): boolean {
     const view = this.#view
     if (this.#isClosed || this.packets === bundlePacketsMax || !this.#continues(at)) return false
-    // The kernel does not verify the checksums of a bundle, so a corrupted packet must not be merged.
+    // The kernel does not verify the checksums of a merged (GRO) packet, so a corrupted packet must not be merged.
     if (!this.#isFirstChecked) {
       this.#isFirstChecked = true
       if (!this.#isSound(this.#firstAt)) {
@@ -88,12 +90,15 @@ export class GroBundle {
     return true
   }
 
-  /** The payload bytes of the packet that was taken last. */
+  /** The payload size of the packet that was merged last. */
   get lastPayloadBytes(): number {
     return this.#lastPayloadBytes
   }
 
-  /** Writes what precedes the payload of a bundle of two or more: the offload header, then `headerBytes` of headers. */
+  /**
+   * Writes the headers of a GRO packet of two or more segments: the virtio-net header, then the IP and TCP or UDP
+   * headers.
+   */
   writeHeader(target: DataView, targetAt: number): void {
     const view = this.#view
     const headerBytes = this.#headerBytes

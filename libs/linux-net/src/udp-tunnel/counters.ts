@@ -24,7 +24,7 @@ const dropPlaces: Readonly<Record<UdpTunnelDropReason, number>> = {
   refused: 16,
 }
 
-/** Aligned doubles, which all supported architectures write atomically. */
+/** The tunnel's packet counters in shared memory, as aligned doubles, which all supported CPUs write atomically. */
 export class CounterBlock {
   readonly memory: SharedArrayBuffer
   readonly #values: Float64Array

@@ -55,10 +55,10 @@ export type DataPlaneOptions = {
 
 /** Requests from the main thread, checked between bursts. */
 export type DataPlaneControl = {
-  /** Increases with every request. */
+  /** A counter that the main thread increments with each request (a new peer table, or stop). */
   readonly generation: () => number
   readonly isStopped: () => boolean
-  /** The table that was set last. */
+  /** The peer table that the main thread sent last. */
   readonly table: () => PeerTable
 }
 

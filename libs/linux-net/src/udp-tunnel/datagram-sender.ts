@@ -91,7 +91,10 @@ export class DatagramSender {
     return slot
   }
 
-  /** Adds a packet made of two pieces of the arena, the second of which may be empty. Both must stay until `flush`. */
+  /**
+   * Queues a packet given as two buffer ranges, header and payload (which may be empty). Both must be kept until
+   * `flush`.
+   */
   add(peer: number, headerAt: number, headerBytes: number, payloadAt: number, payloadBytes: number): void {
     const size = headerBytes + payloadBytes
     const last = this.#messages - 1
@@ -175,7 +178,9 @@ export class DatagramSender {
     arena.view.setUint16(this.#controlsAt + index * controlBytes + 16, size, true)
   }
 
-  /** Flushes without releasing the header slots, because the newest one belongs to the packet being added. */
+  /**
+   * Sends the queued packets but keeps their header buffers allocated: the newest belongs to the packet being added.
+   */
   #flushKeepingSlots(): void {
     const slots = this.#slots
     this.flush()

@@ -1,4 +1,4 @@
-/** Writes received packets to the TUN device, merging consecutive packets of a flow into one bundle. */
+/** Writes received packets to the TUN device, merging consecutive packets of a flow into one large packet (GRO). */
 import { type Arena, iovecAt } from './arena.ts'
 import { bundlePacketsMax, GroBundle } from './bundle.ts'
 import type { CounterBlock } from './counters.ts'
@@ -58,13 +58,15 @@ export class DeviceWriter {
     this.#packets[0] = at
   }
 
-  /** Writes the pending bundle, and resets the limit on waits for a full queue. */
+  /**
+   * Writes the pending merged (GRO) packet to the TUN device, and resets the number of waits allowed for a full queue.
+   */
   flush(): void {
     if (this.#bundle.packets > 0) this.#write()
     this.#waits = 0
   }
 
-  /** Writes one packet at once, bypassing the pending bundle. */
+  /** Writes one packet to the TUN device at once, without merging it with pending packets. */
   writeAlone(at: number, bytes: number): boolean {
     this.#arena.setVector(this.#vectorsAt, this.#plainAt, vnetHeaderBytes)
     this.#arena.setVector(iovecAt(this.#vectorsAt, 1), at, bytes)
@@ -88,7 +90,7 @@ export class DeviceWriter {
       for (let index = 0; index < count; index += 1) bytes += totalBytesOf(arena.view, this.#packets[index] ?? 0)
       this.#countReceived(count, bytes)
     } else if (errno === EINVAL) {
-      // The kernel rejected the bundle although it announced support, so write its packets one by one.
+      // The kernel rejected the merged (GSO) packet although it announced support, so write its segments one by one.
       if (bundle.isUdp) bundle.refuseUdp()
       for (let index = 0; index < count; index += 1) this.#writePacket(this.#packets[index] ?? 0)
     } else this.#counters.drop(errno === EAGAIN ? 'queue-full' : 'refused', count)

@@ -20,6 +20,6 @@ export type TunnelThreadMessage =
   | { readonly type: 'opened'; readonly device: string; readonly port: number; readonly wake: number }
   | ({ readonly type: 'failed'; readonly code: LinuxNetErrorCode; readonly message: string } & ClusterErrorOptions)
 
-/** The indexes into `control`. */
+/** The positions of the request counter and the stop flag in `control`, the array shared with the worker thread. */
 export const generationIndex = 0
 export const stopIndex = 1

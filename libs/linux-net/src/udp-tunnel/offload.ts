@@ -4,7 +4,7 @@
  * little-endian.
  */
 
-/** The size of the header. */
+/** The size of `struct virtio_net_hdr`. */
 export const vnetHeaderBytes = 10
 
 const needsChecksum = 1
@@ -16,14 +16,14 @@ const ecnBit = 0x80
 export const isChecksumPartial = (view: DataView, at: number): boolean => (view.getUint8(at) & needsChecksum) !== 0
 /** The `gso_type`: one of `gsoType`, or a type that was never enabled. */
 export const gsoTypeOf = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
-/** The payload bytes of each packet of a bundle but the last. */
+/** `gso_size`: the payload size of each segment of a GSO packet, except the last. */
 export const gsoSizeOf = (view: DataView, at: number): number => view.getUint16(at + 4, true)
 /** `csum_start`: the offset in the packet at which the checksum starts. */
 export const checksumStartOf = (view: DataView, at: number): number => view.getUint16(at + 6, true)
 /** `csum_offset`: the offset of the checksum field from `csum_start`. */
 export const checksumOffsetOf = (view: DataView, at: number): number => view.getUint16(at + 8, true)
 
-/** Writes the header of a bundle with a partial checksum. Offsets count from the packet's first byte. */
+/** Writes the virtio-net header of a GSO packet with a partial checksum. Offsets count from the packet's first byte. */
 export function writeGsoHeader(
   view: DataView,
   at: number,

@@ -5,11 +5,11 @@
 import { addressCount4, parseIp4, parseNet4 } from '@cluster/subnet'
 import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
-/** Addresses are unsigned 32-bit numbers. */
+/** A lookup table from overlay address ranges to peers. IPv4 addresses are unsigned 32-bit numbers. */
 export type PeerTable = {
   /** The first address of each range, ascending, the first range beginning at 0. */
   readonly starts: Uint32Array
-  /** Each range's peer, or -1. */
+  /** For each address range, the index of the peer that owns it, or -1 for none. */
   readonly peers: Int32Array
   readonly publicIps: Uint32Array
   readonly ports: Uint16Array
@@ -59,7 +59,7 @@ export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: num
   }
 }
 
-/** The peer that has an address, or -1. Allocates nothing. */
+/** The index of the peer whose subnet contains this overlay address, or -1. Allocates nothing. */
 export function lookUpPeer({ starts, peers }: PeerTable, address: number): number {
   return peers[lastAtMost(starts, address)] ?? -1
 }

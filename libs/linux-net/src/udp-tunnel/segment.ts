@@ -22,14 +22,13 @@ export function bundleHeaderBytes(view: DataView, at: number): number {
 }
 
 /**
- * Writes the headers of one packet of a bundle, checksums made.
+ * Writes the IP and TCP or UDP headers, with checksums, of one segment of a large GSO packet.
  *
- * @param target where the `headerBytes` (of `bundleHeaderBytes`) are written
- * @param view the bundle, at `at`
- * @param segmentBytes the payload bytes of each packet but the last
- * @param payloadAt where this packet's payload begins in the bundle, counted from the bundle's payload; a multiple of
- *   `segmentBytes`
- * @returns the payload bytes of this packet
+ * @param target where the `headerBytes` (from `ipAndTransportHeaderBytes`) are written
+ * @param view holds the GSO packet, at `at`
+ * @param segmentBytes the payload size of each segment but the last
+ * @param payloadAt the offset of this segment's payload within the GSO packet's payload; a multiple of `segmentBytes`
+ * @returns the payload size of this segment
  */
 export function writeSegmentHeader(
   target: DataView,

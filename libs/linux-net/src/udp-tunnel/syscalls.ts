@@ -61,7 +61,7 @@ export type TunnelSyscalls = Syscalls & {
 export type TunDevice = {
   readonly descriptor: number
   readonly name: string
-  /** Whether the kernel gives and takes bundles of UDP packets (Linux 6.2). */
+  /** Whether the TUN device supports UDP segmentation offload (Linux 6.2 and later). */
   readonly isUdpBundled: boolean
 }
 

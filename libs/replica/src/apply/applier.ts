@@ -13,7 +13,7 @@ export type ApplierOptions<Command, Outcome> = {
   readonly codec: Pick<InPlaceCodec<Command>, 'decode'>
   readonly proposals: Pick<Proposals<Command, Outcome>, 'take' | 'tell'>
   readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange' | 'noteCommand'>
-  /** The origin of this process's proposals. */
+  /** The random ID that marks this process's proposals in the log. */
   readonly origin: number
   readonly time: Pick<ClusterTime, 'notBefore'>
   /** Called after each command, with the number and the time of its proposal. */
@@ -54,7 +54,10 @@ export class Applier<Command, Outcome> {
     return bytes
   }
 
-  /** Applies an `ownRun` record. This is the hot path: the commands are still in memory, so nothing is decoded. */
+  /**
+   * Applies a range of committed proposals that this process made. Hot path: they are still in memory, so nothing is
+   * decoded.
+   */
   applyOwnRun({ view, offset }: Received): void {
     const { machine, proposals, membership, origin, onCommand } = this.#options
     const firstIndex = view.getFloat64(offset, true)
@@ -73,7 +76,7 @@ export class Applier<Command, Outcome> {
         onCommand(index, number, waiter.timeMs)
         proposals.tell(waiter, { kind: 'applied', outcome, index, term })
       } catch (error) {
-        // The waiter has left the queue, so the shutdown would not answer it.
+        // This proposal was already removed from the pending queue, so the shutdown would not notify its caller.
         proposals.tell(waiter, { kind: 'failed', failure: 'stopped' })
         throw error
       }
@@ -81,7 +84,7 @@ export class Applier<Command, Outcome> {
   }
 
   /**
-   * Applies an `entry` record.
+   * Decodes and applies one committed entry that the consensus thread has sent.
    *
    * @throws ReplicaError `replica/unknown-entry`
    */

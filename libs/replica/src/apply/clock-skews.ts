@@ -1,11 +1,14 @@
-/** Tracks how far each voter's wall clock is from the cluster time. Serving members report it to each other once a second. */
+/**
+ * Tracks how far each voter's wall clock is from the members' shared clock (cluster time). Members report it once a
+ * second.
+ */
 import type { Clock } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { majorityClock } from '../majority-clock.ts'
 
 export type ClockSkewsOptions = {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-  /** The cluster time. */
+  /** The cluster time: the clock that all members share, in ms since 1970. */
   readonly nowMs: () => number
   readonly self: () => MemberId
   readonly voters: () => readonly MemberId[]

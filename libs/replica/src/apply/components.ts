@@ -14,7 +14,7 @@ import type { ReplicaOptions } from './replica-options.ts'
 import { Snapshots } from './snapshots.ts'
 import { TimeExchange } from './time-exchange.ts'
 
-/** The components' access to the lifecycle of the replica. */
+/** Lets the components of the apply thread see and change the replica's lifecycle state. */
 export type Lifecycle = {
   readonly identity: () => Opened['identity']
   readonly isLeader: () => boolean
@@ -78,7 +78,7 @@ export function createComponents<Command, Outcome>(
     nowMs: time.nowMs,
     entryBytesMax: options.entryBytesMax,
     timeoutMs,
-    // With several members the cause may be the network; the consensus thread reports which it is.
+    // A slow commit is blamed on the disk only for a single member; with several, the network may be the cause.
     onSlow: () => health.problems.note(membership.members.length === 1 ? slowDiskProblem : {}),
     onFailed: health.noteFailedProposal,
   })

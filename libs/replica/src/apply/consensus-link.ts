@@ -15,7 +15,9 @@ export class ConsensusLink {
     this.#timers = timers
   }
 
-  /** Retries until the ring has space. Later messages may overtake this one. */
+  /**
+   * Sends a message to the consensus thread, retrying while the ring buffer is full. Later messages may overtake it.
+   */
   send(message: ApplyToConsensus): void {
     if (!this.#isClosed && !this.trySend(message)) this.#timers.after(retryMs, () => this.send(message))
   }
@@ -25,7 +27,7 @@ export class ConsensusLink {
     return !this.#isClosed && this.#sender.post(message)
   }
 
-  /** Later messages are dropped. */
+  /** Stops sending to the consensus thread; later messages are dropped. */
   close(): void {
     this.#isClosed = true
   }

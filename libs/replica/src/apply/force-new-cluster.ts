@@ -13,7 +13,7 @@ import type { AppliedMembership } from './membership.ts'
 export type ForceOptions = {
   /** Makes this member the only one, whatever the log says. */
   readonly isForcedNewCluster?: boolean | undefined
-  /** Without it, `isForcedNewCluster` acts at every start. */
+  /** The file that makes `isForcedNewCluster` act only once. Without it, the option acts at every start. */
   readonly forceMarker?: ((owner: string) => ForceMarker) | undefined
   /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
   readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
@@ -50,7 +50,7 @@ export type ForceSteps = {
   readonly request: (message: RecoveryRequest) => Promise<void>
 }
 
-/** Call it before Raft starts. */
+/** Commits the whole log, then makes this member the only one (`--force-new-cluster`). Call it before Raft starts. */
 export async function forceNewCluster(
   { beforeForcing, log }: ForceOptions,
   { membership, origin, request }: ForceSteps,

@@ -28,14 +28,14 @@ export type AppliedMembershipOptions = {
   readonly store: MembershipStore
   readonly link: Pick<ConsensusLink, 'send' | 'trySend'>
   readonly timers: Pick<Timers, 'after'>
-  /** Available once the log is open. */
+  /** The cluster ID and member ID that are stored in the log. Available once the log is open. */
   readonly identity: () => Opened['identity']
-  /** Makes the tickets of this process unique. */
+  /** This process's random ID, which makes the IDs (tickets) of its membership requests unique. */
   readonly origin: number
   readonly timeoutMs: number
   readonly policy: MembershipPolicy | undefined
   readonly appliedIndex: () => number
-  /** The cluster time. */
+  /** The cluster time: the clock that all members share, in ms since 1970. */
   readonly nowMs: () => number
   /** Called when the removal of this member is applied. */
   readonly onRemoved: () => void
@@ -47,7 +47,7 @@ const retryMs = 250
 
 export class AppliedMembership {
   readonly #options: AppliedMembershipOptions
-  /** The callers of `request`, by ticket. */
+  /** The callbacks of pending membership changes, by request ID. */
   readonly #waiting = new Map<string, (error: Error | undefined) => void>()
   #lastTicket = 0
   #configuration: Configuration = emptyConfiguration
@@ -55,7 +55,7 @@ export class AppliedMembership {
   #lastAdditionIndex = 0
   #isRecovered = false
   #silent: readonly MemberId[] = []
-  /** The incarnation and the rendered member list that the consensus thread received last. */
+  /** The cluster's unique ID (incarnation) and member list as last sent to the consensus thread, to detect changes. */
   #published: string | undefined
 
   constructor(options: AppliedMembershipOptions) {
@@ -94,13 +94,15 @@ export class AppliedMembership {
     return { self, clusterId, incarnation, log, configuration: this.#configuration, ...store.read(clusterId) }
   }
 
-  /** Applies entry 1. */
+  /** Applies the bootstrap entry (index 1), which lists the initial members. */
   applyFounding(data: Uint8Array): void {
     this.#configuration = foundingConfiguration(data, this.#options.identity().memberId)
     this.#options.store.found(decodeFounders(data))
   }
 
-  /** Call it for each applied command. The first one in the log defines the incarnation. */
+  /**
+   * Call it for each applied command. The cluster's unique ID (incarnation) is derived from the first one in the log.
+   */
   noteCommand(origin: number, timeMs: number): void {
     if (this.#incarnation !== null) return
     this.#incarnation = incarnationOf(origin, timeMs)
@@ -127,7 +129,8 @@ export class AppliedMembership {
     }
     if (requested === undefined) return
     this.#waiting.get(requested.ticket)?.(after.ok ? undefined : notCommitted('timeout'))
-    // During recovery a forced new cluster may still follow in the log, so the start checks the membership afterwards.
+    // While the log is replayed, a later `--force-new-cluster` entry may undo this member's removal, so it is checked
+    // afterwards.
     if (this.#isRecovered && requested.change.kind === 'remove' && requested.change.id === identity().memberId)
       onRemoved()
   }
@@ -136,13 +139,15 @@ export class AppliedMembership {
     this.#silent = members
   }
 
-  /** Takes over the head of a snapshot that was restored. */
+  /** Loads the membership from the metadata of a restored snapshot. */
   restore(head: SnapshotHead | undefined): void {
     this.#configuration = head?.configuration ?? alone(this.#options.identity().memberId)
     this.#incarnation = head?.incarnation
   }
 
-  /** Raft starts from the first view that is published, so none is sent before all recovered entries are applied. */
+  /**
+   * Sends the first member list to the consensus thread. That starts Raft, so it waits until the log has been replayed.
+   */
   finishRecovery(): void {
     this.#isRecovered = true
     this.publish()
@@ -183,7 +188,9 @@ export class AppliedMembership {
     for (const settle of this.#waiting.values()) settle(notCommitted('stopped'))
   }
 
-  /** Checks and proposes repeatedly, because the leader may be dead, or busy with another change. */
+  /**
+   * Validates and proposes a membership change repeatedly, because the leader may be dead, or busy with another change.
+   */
   #propose(request: ChangeRequest, options: ChangeOptions): void {
     const { link, timers, policy, appliedIndex } = this.#options
     const { ticket, change } = request

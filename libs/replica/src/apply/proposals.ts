@@ -15,7 +15,7 @@ import { type Waiter, Waiters } from './waiters.ts'
 
 /** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
 export type WaitingLimits = {
-  /** A power of two, at most 65,536. */
+  /** The maximum number of pending proposals: a power of two, at most 65,536. */
   readonly waitingWritesMax: number
   readonly waitingBytesMax: number
 }
@@ -26,7 +26,7 @@ export type ProposalsOptions<Command> = {
   readonly codec: InPlaceCodec<Command>
   readonly timers: Timers
   readonly log: Logger
-  /** The cluster time. */
+  /** The cluster time: the clock that all members share, in ms since 1970. */
   readonly nowMs: () => number
   /** The size limit of an entry's data. It must be smaller than a log segment. */
   readonly entryBytesMax: number
@@ -40,13 +40,15 @@ export type ProposalsOptions<Command> = {
 
 export const slowSeconds = 1
 const sweepMs = 100
-/** After a stall, proposals wait this long, so that the sockets can report which clients have hung up meanwhile. */
+/**
+ * After the event loop was blocked, proposals wait this long, so that clients that hung up meanwhile are noticed first.
+ */
 const holdMs = 20
 
 export class Proposals<Command, Outcome> {
   readonly #options: ProposalsOptions<Command>
   readonly #waiters: Waiters<Command, Outcome>
-  /** The number of the first proposal that is not in the ring yet. */
+  /** The sequence number of the first proposal that is not yet in the ring buffer to the consensus thread. */
   #unwritten = 0
   #writtenBytes = 0
   readonly #stalls = new StallDetector()
@@ -108,7 +110,7 @@ export class Proposals<Command, Outcome> {
     this.#options.pipeline.proposals.publish()
   }
 
-  /** Removes and returns the waiter of a committed proposal. */
+  /** Removes a committed proposal from the pending queue, and returns its command and callback. */
   take(number: number): Waiter<Command, Outcome> {
     const waiter = this.#waiters.take(number)
     assert(waiter !== undefined, 'what is committed was proposed')
@@ -120,17 +122,17 @@ export class Proposals<Command, Outcome> {
     this.#waiters.tell(this.#waiters.take(number), { kind: 'failed', failure: 'timeout-leader-lost' })
   }
 
-  /** Fails a withdrawn proposal, which the consensus thread has dropped. */
+  /** Fails a cancelled proposal, which the consensus thread has dropped. */
   dropWithdrawn(number: number): void {
     this.#waiters.withdraw(number, 'aborted')
   }
 
-  /** Call it once a second. */
+  /** Drives the detection of event loop stalls. Call it once a second. */
   tick(): void {
     this.#stalls.tick(this.#options.nowMs())
   }
 
-  /** Answers a waiter, unless it has been answered already. */
+  /** Passes the result to a proposal's callback, unless that has been called already. */
   tell(waiter: Waiter<Command, Outcome>, settled: Settled<Outcome>): void {
     this.#waiters.tell(waiter, settled)
   }
@@ -150,7 +152,7 @@ export class Proposals<Command, Outcome> {
     this.#waiters.failAll('stopped')
   }
 
-  /** Withdraws the proposal when the signal fires, and only then tells the caller. */
+  /** Cancels the proposal when the signal fires, and only then notifies its caller. */
   #withdrawOnAbort(number: number, waiter: Waiter<Command, Outcome>, signal: AbortSignal): void {
     const { settle } = waiter
     const onAbort = (): void => {
@@ -164,12 +166,18 @@ export class Proposals<Command, Outcome> {
     }
   }
 
-  /** The caller is not told yet: a client that has only half-closed gets its answer if the leader has the proposal. */
+  /**
+   * Cancels the proposals of disconnected clients without failing them yet: a half-closed client may still get its
+   * answer.
+   */
   #withdrawGone(madeUntilMs: number): void {
     this.#waiters.forEachGone(madeUntilMs, (number) => this.#options.pipeline.withdrawn.add(number))
   }
 
-  /** A request that waited in a socket during a stall looks new, and its client's FIN is read one turn later. */
+  /**
+   * Delays proposals after the event loop was blocked: the client of an old request may have closed, with its FIN still
+   * unread.
+   */
   #hold(): void {
     const { timers } = this.#options
     const release = (): void => {
@@ -232,10 +240,11 @@ export class Proposals<Command, Outcome> {
     this.#cancelSweep = timers.after(sweepMs, () => {
       this.#cancelSweep = undefined
       const cutoffMs = nowMs() - timeoutMs
-      // In this order: once a caller knows of the timeout, its proposal must not be forwarded.
+      // Cancel first, then notify: once a caller knows of the timeout, its proposal must not be sent to the leader.
       pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
       this.#waiters.expire(cutoffMs)
-      // A proposal that is only a moment old is spared, or clients that half-close would fail in a healthy cluster.
+      // Very recent proposals are not cancelled, or clients that half-close their socket would fail in a healthy
+      // cluster.
       this.#withdrawGone(nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return

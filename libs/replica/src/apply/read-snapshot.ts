@@ -12,7 +12,7 @@ export type ReadSnapshotOptions = {
 }
 
 /**
- * Returns the head of the snapshot.
+ * Restores the state machine from a snapshot file, and returns the snapshot's metadata.
  *
  * @throws ReplicaError `replica/unknown-snapshot`, and errors from the disk or from `restore`
  */

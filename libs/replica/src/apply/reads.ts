@@ -13,7 +13,7 @@ export type ReadsOptions = {
   readonly monotonicMs: () => number
   readonly log: Logger
   readonly timeoutMs: number
-  /** Further reads fail with `too-many`. */
+  /** The maximum number of pending reads. Further reads fail with `too-many`. */
   readonly countMax: number
 }
 
@@ -46,7 +46,7 @@ export class Reads {
     this.#cancelSweep ??= timers.after(sweepMs, this.#sweep)
   }
 
-  /** Starts a round for the queued reads, unless one is in flight. */
+  /** Starts a ReadIndex round for the queued reads, unless one is in flight. */
   flush(): void {
     if (this.#current !== undefined || this.#next.length === 0) return
     this.#current = this.#next
@@ -58,7 +58,7 @@ export class Reads {
   onReady(): void {
     const reads = this.#current ?? []
     this.#current = undefined
-    // First, so that the next round travels while these reads are answered.
+    // Start the next ReadIndex round first, so that it runs while these reads are answered.
     this.flush()
     this.#settle(reads, undefined)
   }

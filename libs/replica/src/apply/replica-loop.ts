@@ -20,7 +20,10 @@ import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 /** After this long the loop yields to the application's other work. */
 const sliceMs = 4
 const housekeepingMs = 1000
-/** A starting member accepts the cluster time from an answer that took at most this long, or half an election timeout. */
+/**
+ * A starting member sets its clock from a peer's answer only if the round trip was within this, or half an election
+ * timeout.
+ */
 const clockRoundTripMsMax = 500
 
 /**
@@ -57,7 +60,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** Set while a forced new cluster waits for the consensus thread to answer a request. */
   #onRecoveredAgain: (() => void) | undefined
   #cancelHousekeeping: (() => void) | undefined
-  /** Ends the current wait of `close`. */
+  /** Lets `close` continue when what it waits for has happened: no pending proposals, or a closed log. */
   #closeWait: { readonly until: 'idle' | 'log-closed'; readonly resolve: () => void } | undefined
 
   constructor(options: ReplicaOptions<Command, Outcome>, startup: Startup<RunningReplica<Command, Outcome>>) {
@@ -238,7 +241,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#waitForWork()
   }
 
-  /** Handles records from the consensus thread for up to one slice. */
+  /** Handles committed entries and messages from the consensus thread for up to `sliceMs`. */
   #drain(): void {
     const { pipeline, clock } = this.#options
     const { applier, proposals } = this.#parts
@@ -396,10 +399,11 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     }
   }
 
-  /** The member serves as soon as it also knows the cluster time. */
+  /** Called when this member has caught up with the log. It serves clients once its clock is synchronized too. */
   #onCaughtUp(electionMs: number): void {
     const { timeExchange } = this.#parts
-    // The forced entry is durable by now. After a crash before this point, the next start forces again, which is harmless.
+    // The `--force-new-cluster` entry is durable by now. After an earlier crash, the next start repeats it, which is
+    // harmless.
     if (this.#options.isForcedNewCluster) this.#forceMarker?.set(true)
     timeExchange.learn(Math.max(clockRoundTripMsMax, electionMs / 2), () => {
       this.#state = 'serving'
@@ -461,7 +465,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     }
     this.#scheduleHousekeeping()
     if (!membership.isPublished) return
-    // During a restore the consensus thread's findings are not read, so they must not age out.
+    // During a snapshot restore, health reports from the consensus thread are not read, so known problems must not
+    // expire.
     if (!this.#isRestoring) health.problems.passSecond()
     health.compareHashes(this.opened.identity.memberId, membership.configuration.voters)
     const skewMs = this.#state === 'serving' ? skews.ownMs : undefined
@@ -491,7 +496,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const error = this.#explained(cause)
     const wasStarting = this.#state === 'starting'
     this.#state = 'failed'
-    // A failed start is reported by its rejection.
+    // A failure during start-up is not logged, because the start's promise rejects with it.
     if (!wasStarting) log.error('this member has failed', { reason: describeError(error).join('; ') })
     this.#stopComponents()
     void this.#parts.snapshots.stopWriting()

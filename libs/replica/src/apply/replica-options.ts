@@ -17,9 +17,9 @@ import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
  * valid. Instead, the replicated state records how far it is from the true time.
  */
 export type ClockReset = {
-  /** The recorded value of `majorityClockOffsetMs()`, as of the last applied entry; 0 if there is none. */
+  /** The clock correction that the last reset stored, as of the last applied entry; 0 if there is none. */
   readonly offsetMs: () => number
-  /** Tells the operator how to record a new offset. */
+  /** The hint that tells the operator how to reset a wrong cluster clock. */
   readonly hint: string
 }
 

@@ -42,7 +42,7 @@ type Incoming = {
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
   readonly #outgoing = new Map<MemberId, Outgoing>()
-  /** For each member, its latest request if that one was out of sequence. */
+  /** For each follower, the snapshot chunk that it requested last, if that request was out of sequence. */
   readonly #unanswered = new Map<MemberId, number>()
   #incoming: Incoming | undefined
   /** Set when storing a part has failed. The partial file is then lost, and the transfer must restart. */
@@ -63,8 +63,9 @@ export class SnapshotExchange {
   /** Handles a part from the leader. */
   receive(part: SnapshotPart): void {
     this.#queue('the snapshot of the leader cannot be stored', async () => {
-      // The restart waits until the failed part arrives again, seconds later, so that a full disk is not retried in a
-      // tight loop.
+      // The transfer restarts only when the failed chunk arrives again, seconds later, so that a full disk is not
+      // retried
+      // in a tight loop.
       if (this.#mustBeginAgain && part.number > 0)
         return this.#options.askFor({ member: part.member, number: 0, atLeast: 0 })
       this.#mustBeginAgain = true
@@ -160,8 +161,9 @@ export class SnapshotExchange {
   async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#discardIncoming()
     const head = decodeSnapshotHead(firstPart)
-    // A head without a configuration means that its writer was the only member. The sender's ID is filled in, or the
-    // receiver would read it as "I am the only member".
+    // Snapshot metadata without a configuration means that its writer was the only member. The sender's ID is filled
+    // in,
+    // or the receiver would take itself for the only member.
     const configuration = head.configuration ?? alone(member)
     const writer = await this.#options.snapshots.create(at)
     this.#incoming = { at, writer, configuration, expected: 0 }

@@ -71,7 +71,7 @@ export class Snapshots {
   }
 
   async close(): Promise<void> {
-    // First, because the exchange may be waiting for that snapshot.
+    // Abort the snapshot write first, because a transfer to a follower may be waiting for it.
     await this.stopWriting()
     await this.exchange.close()
   }

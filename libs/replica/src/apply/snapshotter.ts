@@ -34,7 +34,10 @@ export type SnapshotLimits = {
   readonly entriesKept: number
 }
 
-/** Fills in the defaults. A small `entryCount` disables the pause, which would otherwise defeat it. */
+/**
+ * Fills in the default limits. A small `entryCount` disables the pause between snapshots, which would otherwise
+ * override it.
+ */
 export function fullSnapshotLimits({
   entryCount = 10_000,
   logBytes = 256 * 1024 * 1024,
@@ -51,9 +54,9 @@ export type SnapshotterOptions = {
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly timers: Timers
   readonly log: Logger
-  /** The cluster time. */
+  /** The cluster time: the clock that all members share, in ms since 1970. */
   readonly nowMs: () => number
-  /** As of the last applied entry. */
+  /** The membership to store in a snapshot, as of the last applied entry. */
   readonly membership: () => Pick<SnapshotHead, 'configuration' | 'incarnation'>
   /** Called when a snapshot is durable. The log may then drop the entries up to `keepAfterIndex`. */
   readonly release: (snapshot: LogPosition, keepAfterIndex: number) => void
@@ -93,7 +96,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
 
   const write = async (at: LogPosition): Promise<boolean> => {
-    // The first part is taken before any `await`, which fixes the state machine's view at entry `at`.
+    // The first chunk is read before any `await`, so the snapshot shows the state exactly at entry `at`.
     const parts = machine.snapshot()[Symbol.iterator]()
     const first = parts.next()
     const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs(), ...membership() })

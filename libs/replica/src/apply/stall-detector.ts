@@ -9,7 +9,7 @@ export class StallDetector {
   #tickDueMs = Number.POSITIVE_INFINITY
   #backlogEndMs = Number.NEGATIVE_INFINITY
 
-  /** Call it once a second. */
+  /** Records that the timer has fired; a long gap since the last call counts as a stall. Call it once a second. */
   tick(nowMs: number): void {
     if (nowMs > this.#tickDueMs) this.#backlogEndMs = nowMs + backlogMs
     this.#tickDueMs = nowMs + tickGapMsMax

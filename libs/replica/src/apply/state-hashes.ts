@@ -34,7 +34,7 @@ export class StateHashes {
     return this.#own
   }
 
-  /** The last entry after which a majority had the hash of this member; 0: none since its start. */
+  /** The last log index at which a majority had the same state hash as this member; 0 if none since it started. */
   get comparedIndex(): number {
     return this.#comparedIndex
   }

@@ -15,7 +15,7 @@ export type TimeExchangeOptions = {
   /** Identifies this process, so that answers to an earlier run are ignored. */
   readonly origin: number
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-  /** See `ClockReset.offsetMs`. */
+  /** The clock correction that the last reset stored; 0 if there is none. */
   readonly clockOffsetMs: () => number
   readonly timers: Timers
   readonly isLeader: () => boolean
@@ -23,14 +23,16 @@ export type TimeExchangeOptions = {
   readonly voters: () => readonly MemberId[]
   /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
   readonly send: (request: ClockRequest) => void
-  /** Called repeatedly when a start has waited long for the time. */
+  /** Called repeatedly while a starting member has waited long for its clock to be synchronized. */
   readonly onWaiting: () => void
 }
 
 const askEveryMs = 100
-/** A starting leader asks the others this many times before it may fall back to the wall clocks. */
+/** A starting leader asks its peers for the cluster time this often before it may derive it from their wall clocks. */
 const asksOfLeader = 3
-/** A leader whose majority disagrees about the time waits this long for the remaining voters. */
+/**
+ * If the wall clocks that answered disagree, a starting leader asks this many times for those of the remaining voters.
+ */
 const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
@@ -54,8 +56,8 @@ export class TimeExchange {
   }
 
   /**
-   * Asks until an answer arrives within `answerMsMax`, or until this member leads and a majority does not know the
-   * time.
+   * Synchronizes a starting member's clock: requests the cluster time from its peers until an answer takes at most
+   * `answerMsMax`. If this member leads and a majority does not know the time, it uses their wall clocks instead.
    */
   learn(answerMsMax: number, onKnown: () => void): void {
     this.#start = { answerMsMax, onKnown }
@@ -92,7 +94,7 @@ export class TimeExchange {
     start?.onKnown()
   }
 
-  /** Discards the answers collected under the previous leader. */
+  /** Discards the clock readings that were collected under the previous leader. */
   noteNewLeader(): void {
     this.#asks = 0
     this.#wallClocks.clear()
@@ -112,7 +114,7 @@ export class TimeExchange {
     const { time, clock } = this.#options
     if (origin !== this.#options.origin || this.#isSource) return
     if (timeMs === undefined) {
-      // An older version sends no wall clock. A delayed answer gives a lower bound, so the highest one is kept.
+      // Older releases send no wall clock reading. Network delay makes a reading too low, so the highest one is kept.
       const readingMs = (wallMs ?? clock.nowMs()) - clock.monotonicMs()
       this.#wallClocks.set(member, Math.max(readingMs, this.#wallClocks.get(member) ?? readingMs))
       return
@@ -127,7 +129,7 @@ export class TimeExchange {
     return this.#isKnown && this.#options.isLeader()
   }
 
-  /** Stops asking. */
+  /** Stops requesting the cluster time from other members. */
   stop(): void {
     this.#start = undefined
     this.#cancel?.()

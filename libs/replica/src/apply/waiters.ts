@@ -10,7 +10,7 @@ export type Waiter<Command, Outcome> = {
   readonly timeMs: number
   /** The memory that the command holds. */
   readonly valueBytes: number
-  /** Set if the caller is polled: see `Caller`. */
+  /** If set, `isGone` is polled, so that the proposal is cancelled when its client has disconnected. */
   readonly caller?: { readonly isGone: boolean } | undefined
   /** Undefined once the caller has been answered. After a timeout the command may still be applied. */
   settle: ((settled: Settled<Outcome>) => void) | undefined
@@ -50,7 +50,7 @@ export class Waiters<Command, Outcome> {
     return this.#next
   }
 
-  /** Must not be called when full. */
+  /** Adds a pending proposal. Must not be called when the queue is full. */
   add(waiter: Waiter<Command, Outcome>): void {
     this.#slots[this.#next & this.#mask] = waiter
     this.#valueBytes += waiter.valueBytes
@@ -97,7 +97,7 @@ export class Waiters<Command, Outcome> {
     return waiter
   }
 
-  /** Skips withdrawn proposals, so that `#oldest` always points at a pending one. */
+  /** Skips cancelled proposals, so that `#oldest` always points at a pending one. */
   #passGaps(): void {
     while (this.#oldest !== this.#next && this.#slots[this.#oldest & this.#mask] === undefined) {
       this.#oldest = (this.#oldest + 1) >>> 0
@@ -122,14 +122,14 @@ export class Waiters<Command, Outcome> {
     return number
   }
 
-  /** Fails the proposals before `firstAfter(timeMs)`. Their commands stay, because a leader may have them already. */
+  /** Times out the proposals made up to `timeMs`. Their commands are kept, because a leader may still commit them. */
   expire(timeMs: number): void {
     const end = this.firstAfter(timeMs)
     for (let number = this.#oldest; number !== end; number = (number + 1) >>> 0)
       this.tell(this.at(number), { kind: 'failed', failure: 'timeout' })
   }
 
-  /** Calls back with the number of each proposal that was made up to `timeMs`, and whose polled caller has gone. */
+  /** Calls back with the number of each proposal made up to `timeMs` whose client has disconnected. */
   forEachGone(timeMs: number, each: (number: number) => void): void {
     const end = this.firstAfter(timeMs)
     for (let number = this.#oldest; number !== end; number = (number + 1) >>> 0)

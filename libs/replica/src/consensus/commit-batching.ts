@@ -11,7 +11,7 @@ type Append = Extract<Message, { type: 'append-entries' }>
 
 /** The longest delay of a commit index. */
 const batchMs = 10
-/** A stream is this many appends with entries, without a pause of `batchMs`. */
+/** Commit index updates are batched only after this many appends with entries, without a pause of `batchMs`. */
 const streamLengthMin = 8
 /** A follower counts as having clients for this long after it has forwarded a proposal or a read. */
 const clientTimeoutMs = 1000
@@ -20,7 +20,7 @@ type Follower = {
   streamLength: number
   lastAppendMs: number
   hasClientsUntilMs: number
-  /** The commit index that the follower was last told, and the earliest time for the next one during a stream. */
+  /** The commit index that was last sent to the follower, and the earliest time for the next update while batching. */
   commit: number
   dueMs: number
   /** An empty append with the latest commit index, to be sent at `dueMs`. */

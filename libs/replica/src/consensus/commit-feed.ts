@@ -49,7 +49,9 @@ export class CommitFeed {
     this.#recent.countMax = count === 1 ? Math.min(recentMax, recentAloneMax) : recentMax
   }
 
-  /** Consecutive local proposals are sent as one run of numbers, because the apply thread still has their commands. */
+  /**
+   * Passes committed entries to the apply thread. Its own proposals go as ranges of numbers, because it still has them.
+   */
   deliver(entries: readonly Entry[]): void {
     const { raft, ticks } = this.#context
     const { toApply, forwarding, retained } = this.#options

@@ -28,7 +28,10 @@ export type ConsensusPartOptions = {
   readonly origin: number
   readonly wakes: { readonly apply: Wake; readonly log: Wake }
   readonly peers: Peers
-  /** The data of entry 1, written if the log is empty. Null for a member that joins an existing cluster. */
+  /**
+   * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
+   * cluster.
+   */
   readonly founding: Uint8Array | null
   /** Randomizes the election timeout. */
   readonly random: Random
@@ -91,7 +94,7 @@ export function createConsensusPart(options: ConsensusPartOptions): Part & { rea
       worked = toLog.flush() || worked
       return toApply.flush() || worked
     },
-    // Input that cannot be passed on does not count as work until its ring has space again.
+    // Input that is blocked by a full outgoing ring buffer does not count as work until that buffer has space again.
     hasWork: () =>
       isStopped() ||
       logRing.hasRoomAgain() ||

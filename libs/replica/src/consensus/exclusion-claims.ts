@@ -1,7 +1,8 @@
 /**
- * Decides when to believe other members that refuse this one as removed, or as having lost its log. A removed member often cannot learn it from its
- * log, because the leader stops replicating to it. But a learner, or a member that was started with a forced new cluster,
- * must not be able to shut down a healthy majority.
+ * Decides whether to shut down when peers reject this member as removed, or as having lost its log. A removed member
+ * often cannot learn of its removal from its log, because the leader stops replicating to it. But a learner, or a
+ * member
+ * started with `--force-new-cluster`, must not be able to shut down a healthy majority.
  */
 import type { MemberId } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'
@@ -16,7 +17,10 @@ export type ClusterSituation = {
 export class ExclusionClaims {
   readonly #claimants = new Set<MemberId>()
 
-  /** Records a claim. Returns true if this member should shut down. Peers repeat their claim at each connection attempt. */
+  /**
+   * Records that peer `from` rejects this member, as it does at each connection attempt. Returns true if this member
+   * should shut down.
+   */
   add(from: MemberId, { voters, isInWorkingCluster }: ClusterSituation): boolean {
     if (voters.length === 0) return true
     if (!voters.includes(from)) return false
@@ -26,7 +30,9 @@ export class ExclusionClaims {
   }
 }
 
-/** The problem of a member without a leader whose removal is claimed by a learner, which may have been promoted since. */
+/**
+ * The warning of a leaderless member that a peer rejects as removed, when its log does not list that peer as a voter.
+ */
 export const unverifiedRemoval = (from: MemberId): ProblemsByTopic => ({
   removed: `this member may have been removed: member ${from} says so, but is no voter in this member's log; look at the member list there, and stop this member if it is missing`,
 })

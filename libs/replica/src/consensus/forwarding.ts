@@ -16,7 +16,10 @@ export type ForwardingOptions = {
   /** The term of the last entry that was applied during recovery. */
   readonly appliedTerm: number
   readonly isAlone: () => boolean
-  /** The callers of local proposals before this number (modulo 2^32) no longer wait. */
+  /**
+   * Local proposals before this sequence number (modulo 2^32) have been answered or have failed, so they are not sent
+   * again.
+   */
   readonly failedBefore: () => number
   readonly withdrawn: Pick<WithdrawnProposals, 'has'>
 }
@@ -59,7 +62,9 @@ export class Forwarding {
     return this.#appendedBytes
   }
 
-  /** A delay of this call makes proposals look younger, so it never expires one early. */
+  /**
+   * Sets the clock for proposal timeouts. A delayed call makes proposals look younger, so it never expires one early.
+   */
   setClusterTime(nowMs: number, proposalTimeoutMs: number): void {
     this.#expiry = { offsetMs: nowMs - this.#context.monotonicMs(), ageMsMax: proposalTimeoutMs + expiryMarginMs }
   }
@@ -104,7 +109,9 @@ export class Forwarding {
     )
   }
 
-  /** @param appendedBytes the value of `appendedBytes` when the write that is now durable was queued */
+  /**
+   * Records a finished disk flush. @param appendedBytes the value of `appendedBytes` when the flushed write was queued
+   */
   noteFlushed(appendedBytes: number): void {
     this.#flushedBytes = appendedBytes
   }
@@ -128,7 +135,10 @@ export class Forwarding {
     if (latest !== undefined) this.#context.notify({ type: 'abandoned', number: proposalNumberOf(latest) })
   }
 
-  /** The age is checked as well, because after a pause of the process this thread may run before the apply thread. */
+  /**
+   * Drops failed proposals, and also timed-out ones: after a process pause, the apply thread may not have failed them
+   * yet.
+   */
   #dropFailed(): void {
     const { raft, notify } = this.#context
     const failedBefore = this.#options.failedBefore()
@@ -148,7 +158,10 @@ export class Forwarding {
     return this.#context.monotonicMs() + this.#expiry.offsetMs - ageMsMax
   }
 
-  /** The next proposal to send. Withdrawn ones are dropped; one that cannot be dropped yet holds back those behind it. */
+  /**
+   * The next proposal for the leader. Cancelled ones are dropped; one that cannot be dropped yet blocks those behind
+   * it.
+   */
   #next(): Uint8Array | undefined {
     for (let data = this.#pending.next; data !== undefined; data = this.#pending.next) {
       const number = proposalNumberOf(data)

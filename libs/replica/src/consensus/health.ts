@@ -45,7 +45,7 @@ export class ConsensusHealth {
     this.#heartbeats = new HeartbeatMetrics(timing.electionMs)
   }
 
-  /** Covers the time since the last change of role. */
+  /** The heartbeat statistics of each follower since this member last changed its Raft role. */
   get heartbeats(): HeartbeatMetrics {
     return this.#heartbeats
   }
@@ -98,7 +98,8 @@ export class ConsensusHealth {
     const others = membersOf(raft.status.configuration).filter((member) => member !== raft.id)
     for (const member of others) if (!this.#heardTicks.has(member)) this.#heardTicks.set(member, ticks())
     const { peerFindings = {} } = this.#inspect()
-    // A failed connection counts at once, so that a removal is refused right after another member has died.
+    // A peer with a failed connection counts as down at once, so that a removal right after its death cannot cost the
+    // quorum.
     const silent = others.filter(
       (member) =>
         `member ${member}` in peerFindings ||

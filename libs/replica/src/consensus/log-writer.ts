@@ -5,11 +5,11 @@ import type { Outbox } from '../threads/outbox.ts'
 
 /** A `Ready` whose writes are not durable yet. */
 export type PendingWrite = {
-  /** The number of the `Ready`. */
+  /** The sequence number of Raft's `Ready` batch. */
   readonly number: number
   /** The tick at which the write was queued. */
   readonly tick: number
-  /** `Forwarding.appendedBytes` at that time. */
+  /** The total size of the local proposals appended when this write was queued; used to limit unflushed bytes. */
   readonly appendedBytes: number
   readonly sendAfterSync: readonly Message[]
 }

@@ -57,9 +57,10 @@ export class Membership {
   }
 
   /**
-   * False for a request that has timed out, or that was checked against an older membership, as every duplicate was. Raft
-   * accepts a change only when all earlier ones are applied, so an admitted change is applied to the very membership that
-   * its requester checked.
+   * Whether the leader may propose this change. False if the request has timed out, or was validated against an older
+   * membership, as every duplicate was. Raft accepts a change only when all earlier ones are applied, so the change is
+   * applied
+   * to the membership that its requester validated.
    */
   admits(change: ConfigurationChange): boolean {
     const request = ticketedChangeOf(change)

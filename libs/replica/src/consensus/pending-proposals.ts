@@ -29,7 +29,7 @@ export class PendingProposals {
   #unsentAt = 0
   /** The sequence number of `#waiting[0]`. */
   #start = 0
-  /** No leader can have a proposal with this sequence number or a later one. */
+  /** Proposals from this sequence number on have never been sent to a leader. */
   #neverSent = 0
   #inflightBytes = 0
 
@@ -47,7 +47,7 @@ export class PendingProposals {
     return this.#start + this.#oldestAt
   }
 
-  /** The sequence number of `next`. */
+  /** The sequence number of the next proposal to send to the leader. */
   get firstUnsent(): number {
     return this.#start + this.#unsentAt
   }
@@ -70,8 +70,8 @@ export class PendingProposals {
   }
 
   /**
-   * Removes `next` without sending it. Returns false if it must stay until it is the oldest proposal: the leader may know
-   * its sequence number, so the ones behind it cannot be renumbered.
+   * Removes the next unsent proposal. Returns false if it must stay until it is the oldest one: the leader may know its
+   * sequence number, so the ones behind it cannot be renumbered.
    */
   dropNext(): boolean {
     const { next } = this
@@ -82,7 +82,10 @@ export class PendingProposals {
     return true
   }
 
-  /** Marks all proposals as never sent. Call it when a new term has decided the fate of those that were sent before. */
+  /**
+   * Marks all proposals as never sent. Call it once an entry of a new term has committed: earlier sends can no longer
+   * commit.
+   */
   startTerm(): void {
     this.rewind()
     this.#neverSent = this.oldest
@@ -127,7 +130,7 @@ export class PendingProposals {
   }
 
   #removeOldest(oldest: Uint8Array): void {
-    // Freed at once: under load the queue never runs empty, and thousands of large proposals take gigabytes.
+    // Release the data now: under load the queue never runs empty, and thousands of large proposals take gigabytes.
     this.#waiting[this.#oldestAt] = undefined
     this.#oldestAt += 1
     if (this.#unsentAt < this.#oldestAt) this.#unsentAt = this.#oldestAt
@@ -146,7 +149,7 @@ export class PendingProposals {
 /** Lets a leader accept each forwarded proposal once per term, and only in sequence. */
 export class ProposalDeduplicator {
   #term = 0
-  /** For each origin, the next expected sequence number. */
+  /** For each proposing process, the next expected sequence number. */
   readonly #next = new Map<number, number>()
 
   /** @param propose appends one proposal. If it returns false, the rest is skipped, and the sender retries. */
@@ -165,7 +168,7 @@ export class ProposalDeduplicator {
   }
 }
 
-/** Origin and number are the first 8 bytes (docs/formats/entry.md). */
+/** Compares the first 8 bytes: the proposer's process ID and the sequence number (docs/formats/entry.md). */
 function isSameProposal(left: Uint8Array, right: Uint8Array): boolean {
   for (let at = 0; at < 8; at += 1) if (left[at] !== right[at]) return false
   return true

@@ -20,8 +20,9 @@ export function pickTransferee({ status: { configuration, peers } }: Raft): Memb
 
 export class QuickElections {
   /**
-   * Ticks as a pre-candidate, and in a split vote, since the last leader. Each case is retried only once, because votes
-   * take long on slow disks.
+   * Ticks spent as a pre-candidate, and in a split vote, since the last leader. Each triggers only one early retry of
+   * the
+   * election, because votes take long on slow disks.
    */
   #ticksAsking = 0
   #ticksSplit = 0

@@ -29,7 +29,7 @@ export type RaftDriverOptions = {
   readonly log: LogWriter
   readonly peers: Peers
   readonly origin: number
-  /** As in `ForwardingOptions`. */
+  /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
   readonly failedBefore: () => number
   readonly withdrawn: ForwardingOptions['withdrawn']
   readonly timing: ElectionTiming
@@ -106,7 +106,10 @@ export class RaftDriver {
     if (membership.isAlone) raft.campaign()
   }
 
-  /** Whether records from the apply thread are read. Pending proposals are no reason to stop: snapshot parts queue behind them. */
+  /**
+   * Whether input from the apply thread is read. A backlog of proposals does not stop it, because snapshot chunks share
+   * that queue.
+   */
   get isAccepting(): boolean {
     return this.#shutdown === undefined && !this.#options.log.isBackedUp
   }
@@ -205,7 +208,8 @@ export class RaftDriver {
         raft.step(message)
         return
       case 'heartbeat':
-        // The commit index in the leader's heartbeat never exceeds the last entry that this member has acknowledged.
+        // A leader's heartbeat never commits beyond what this member has acknowledged, so a higher index means a lost
+        // log.
         if (message.commit > raft.status.lastIndex && message.term >= raft.role.term)
           toApply.send({ type: 'excluded', why: 'lost-log' })
         else raft.step(message)
@@ -225,7 +229,8 @@ export class RaftDriver {
     const { toApply } = this.#options
     const { configuration, lastIndex } = this.#raft.status
     const { isInWorkingCluster } = this.#health
-    // The transport has checked `refounded` with two peers, and an empty log has nothing to lose.
+    // Shut down at once if two peers say that this member bootstrapped a duplicate cluster, or if it lost its whole
+    // log.
     const isCertain = why === 'refounded' || (why === 'lost-log' && lastIndex <= 1)
     if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
       toApply.send({ type: 'excluded', why })
@@ -263,7 +268,7 @@ export class RaftDriver {
         this.#health.problems = message.problems
         for (const to of this.#membership.others)
           peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
-        // A single member has no ticks to trigger the report.
+        // A single member does not tick, so its health report is triggered here.
         if (this.#membership.isAlone) this.#health.report()
         return
       case 'cluster-time':
@@ -371,7 +376,7 @@ export class RaftDriver {
     const { others } = this.#membership
     this.#commits.noteMemberCount(others.length + 1)
     this.#snapshotSender.retainOnly(others)
-    // Without this, a member that has just started or joined could count as silent for another second.
+    // Announce this member to its peers now, or after a start or join it could count as down for another second.
     for (const to of others) this.#options.peers.send({ type: 'alive', from: this.#raft.id, to })
   }
 

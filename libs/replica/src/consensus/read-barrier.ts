@@ -13,7 +13,7 @@ export class ReadBarrier {
     this.#context = context
   }
 
-  /** Sets the point in time to now. An earlier request is superseded. */
+  /** Requests a ReadIndex round that covers everything committed until now. It supersedes an earlier request. */
   request(): void {
     this.#state = { kind: 'requested' }
   }

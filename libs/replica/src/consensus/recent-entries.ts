@@ -7,10 +7,10 @@ const bytesMax = 8 * 1024 * 1024
 
 export class RecentEntries {
   countMax: number
-  /** The count and size of the entries in the newer half. */
+  /** The count and size of the newer half of the applied entries that are kept in memory. */
   #count = 0
   #bytes = 0
-  /** The last entry of the older half. */
+  /** The last index of the older half of the kept entries, which is compacted next. */
   #olderEnd = 0
 
   constructor(countMax: number) {

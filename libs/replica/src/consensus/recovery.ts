@@ -15,7 +15,10 @@ export type RecoveryOptions = {
   readonly fromLog: MessageReceiver<LogToConsensus>
   readonly toApply: Outbox<ConsensusToApply>
   readonly log: Pick<LogWriter, 'append'>
-  /** The data of entry 1, written if the log is empty. Null for a member that joins an existing cluster. */
+  /**
+   * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
+   * cluster.
+   */
   readonly founding: Uint8Array | null
   readonly recentMax: number
 }
@@ -49,7 +52,7 @@ export class Recovery {
       else this.#onMessage(fromLog.message())
       toApply.flush()
     }
-    // A record that still waits in the outbox points into the ring.
+    // Free the ring buffer's space only when all records are relayed, because queued ones still point into it.
     if (toApply.isEmpty) fromLog.reader.release(fromLog.reader.position)
     return worked
   }
@@ -95,7 +98,8 @@ export class Recovery {
     const data = this.#blocks.copy(fromLog.content(entryHeadBytes))
     // An entry of an unknown kind goes to the apply thread too, which fails the start: this member must not vote on it.
     if (kind === undefined || this.#log.add({ index, term, kind, data })) toApply.relayEntry(fromLog.content())
-    // The entry of a forced new cluster needs no stored commit index, so a crash cannot leave it half done.
+    // A `--force-new-cluster` entry counts as committed whatever the stored commit index, so a crash cannot leave it
+    // half done.
     else if (kind === 'configuration' && decodeMembershipChange(data)?.kind === 'force') this.#commitTail()
   }
 

@@ -13,7 +13,7 @@ export class RetainedEntries {
   readonly #bytesMax: number
   /** For each follower that entries are retained for, the tick of its latest message. */
   readonly #heardTicks = new Map<MemberId, number>()
-  /** Ranges of entries that are kept only for those followers, oldest first. */
+  /** Ranges of entries that are kept only for followers that catch up after a snapshot, oldest first. */
   #runs: { readonly lastIndex: number; readonly bytes: number }[] = []
   #newBytes = 0
 

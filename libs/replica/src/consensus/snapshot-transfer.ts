@@ -31,7 +31,8 @@ export class SnapshotReceiver {
   /** Starts to fetch the snapshot that the leader announces. Returns false if the message is stale or a duplicate. */
   onOffer(offer: InstallSnapshot): boolean {
     const { raft, ticks } = this.#context
-    // While parts arrive, an offer is a duplicate. After a pause it means that the leader has given up the transfer.
+    // While chunks arrive, another InstallSnapshot is a duplicate. After a pause it means that the leader gave up the
+    // transfer.
     const isActive = this.#fetch !== undefined && ticks() - this.#fetch.sinceTick < responseTicks
     if (isActive || offer.term < raft.role.term) return false
     this.#fetch = { offer, number: 0, sinceTick: ticks() }
@@ -43,7 +44,7 @@ export class SnapshotReceiver {
     if (this.#fetch?.offer.from === from) this.#context.notify({ ...part, type, member: from })
   }
 
-  /** Requests the part that the apply thread needs next. */
+  /** Asks the leader for the snapshot chunk that the apply thread needs next. */
   request(number: number): void {
     if (this.#fetch === undefined) return
     this.#fetch = { ...this.#fetch, number, sinceTick: this.#context.ticks() }
@@ -62,7 +63,7 @@ export class SnapshotReceiver {
     const { offer, number, sinceTick } = this.#fetch
     const waitedTicks = this.#context.ticks() - sinceTick
     if (waitedTicks % retryTicks !== retryTicks - 1) return
-    // Part 0 has no timeout, because the leader may need long to write the snapshot.
+    // The first chunk has no timeout, because the leader may need long to write the snapshot.
     const isLost = number > 0 && waitedTicks > 10 * retryTicks
     if (isLost || offer.term !== this.#context.raft.role.term) this.#fetch = undefined
     else this.#sendRequest()

@@ -1,4 +1,4 @@
-/** Runs the consensus part in a worker thread. The thread uses its event loop only if it has a peer port. */
+/** Runs Raft in a worker thread. The thread uses its event loop only if it listens for peers. */
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createConsensusPart } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
@@ -13,7 +13,7 @@ export type ConsensusWorkerData = {
   readonly role: 'consensus'
   readonly memory: PipelineMemory
   readonly origin: number
-  /** The data of entry 1 if the log is new; null: this member joins a cluster. */
+  /** The bootstrap entry (the initial members), used if the log is new. Null: this member joins an existing cluster. */
   readonly founding: Uint8Array | null
   /** Where to listen for other members. Without it, the member cannot have any. */
   readonly peerPort: PeerPort | undefined

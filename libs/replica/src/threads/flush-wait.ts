@@ -6,7 +6,7 @@
 import { createLatestFlushReader, type PipelineMemory } from './pipeline-memory.ts'
 import { sleep } from './wake.ts'
 
-/** The writes that the consensus part has passed to the log. */
+/** The writes that the consensus thread has passed to the log thread. */
 export type PendingWrites = {
   /** Identifies the oldest write that Raft does not know to be durable; undefined if there is none. */
   readonly oldest: () => number | undefined
@@ -25,7 +25,7 @@ const timeoutMs = 3
 export function createFlushWait(memory: PipelineMemory, { oldest, isOldestDurable }: PendingWrites): FlushWait {
   const word = new Int32Array(memory.flushWord)
   const latestFlushSeconds = createLatestFlushReader(memory)
-  /** The thread waits only once for each write. */
+  /** The write whose flush was last waited for; the thread blocks only once for each write. */
   let awaited: number | undefined
   return {
     isWorthwhile: () => oldest() !== undefined && oldest() !== awaited && latestFlushSeconds() * 1000 < timeoutMs,

@@ -1,6 +1,6 @@
 /**
- * All parts in one thread, with the same code as in several. For tests, simulated disks, and programs that cannot start
- * threads. Each flush blocks the event loop.
+ * Runs consensus and log writing in the calling thread instead of in workers. For tests, simulated disks, and programs
+ * that cannot start threads. Each flush blocks the event loop.
  */
 import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
@@ -33,12 +33,15 @@ export type LocalPipelineOptions = {
   /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
   readonly monotonicMs: () => number
-  /** Default: none. */
+  /** The transport to the other members. Default: none. */
   readonly peers?: Peers | undefined
-  /** The data of entry 1 if the log is new; default: this member founds a cluster alone. Null: it joins one. */
+  /**
+   * The bootstrap entry (the initial members) for a new log; default: this member alone. Null: it joins an existing
+   * cluster.
+   */
   readonly founding?: Uint8Array | null | undefined
   readonly timing?: ElectionTiming | undefined
-  /** As in `ConsensusPartOptions`. */
+  /** How many applied entries stay in memory for lagging followers, at least. */
   readonly recentMax?: number | undefined
   readonly createRaft?: ConsensusPartOptions['createRaft']
   /** For election timeouts; default: `systemRandom`. */
@@ -46,11 +49,11 @@ export type LocalPipelineOptions = {
   /** Default: `setImmediate`, and timers that keep no process alive. */
   readonly schedule?: Schedule
   readonly sizes?: PipelineSizes
-  /** Wraps the log part, so that a simulation can slow it down. */
+  /** Wraps the log-writing stage, so that a simulation can model a slow disk. */
   readonly atDisk?: ((log: Part) => Part) | undefined
 }
 
-/** Creates the pipeline over an open log. */
+/** Starts the consensus and log-writing stages in this thread, over an open log. */
 export function createLocalPipeline({
   opened,
   origin,
@@ -108,7 +111,7 @@ export function createLocalPipeline({
     cancelTurn = undefined
     try {
       for (;;) {
-        // Both parts step until neither has work, because each produces work for the other.
+        // The consensus and log stages run until neither has work, because each produces work for the other.
         const didConsensus = consensus.step()
         const didLog = log.step()
         if (!didConsensus && !didLog) break

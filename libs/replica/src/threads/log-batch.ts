@@ -7,7 +7,7 @@ const entriesMax = 8192
 const bytesMax = 4 * 1024 * 1024
 
 export class LogBatch {
-  /** Consecutive entries. Their data points into the ring. */
+  /** Consecutive entries. Their data is not copied: it points into the ring buffer from the consensus thread. */
   entries: LogEntry[] = []
   hardState: HardState | undefined
   /** The number of ring records in the batch. */
@@ -63,7 +63,7 @@ export class LogBatch {
     }
     const last = this.entries[this.entries.length - 1]
     if (last !== undefined && entry.index !== last.index + 1) {
-      // Copied, because its space in the ring is released with the current batch.
+      // The entry is copied, because its space in the ring buffer is freed with the current batch.
       this.#conflicting = { ...entry, data: entry.data.slice() }
       return
     }

@@ -23,7 +23,7 @@ export type LogPartOptions = {
 
 /** The interval of log housekeeping under load. One slice of it delays a flush by about a millisecond. */
 const tendEveryMs = 20
-/** The same interval while there are no writes. */
+/** The interval of log housekeeping while there are no writes. */
 const idleTendEveryMs = 5
 /** How often an idle log checks the free space, which other programs may use up or release. */
 const roomCheckEveryMs = { full: 1000, free: 10_000 }
@@ -31,7 +31,7 @@ const roomCheckEveryMs = { full: 1000, free: 10_000 }
 const noSpaceRetryMs = 100
 
 /**
- * Creates the log part over an open log.
+ * Creates the pipeline stage that writes and flushes the log.
  *
  * @throws (from `step`) WalError `wal/broken`. The thread must then end, and only the records that it has reported are
  *   durable.

@@ -1,4 +1,4 @@
-/** The log part in its own thread: opens the log, writes synchronously, and closes it at the end. */
+/** The worker thread for the write-ahead log: opens the log, writes synchronously, and closes it at the end. */
 import { randomBytes } from 'node:crypto'
 import { createNodeDisk, openLog } from '@cluster/wal'
 import { createLogPart } from './log-part.ts'

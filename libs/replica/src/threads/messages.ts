@@ -18,12 +18,12 @@ import type {
 /** From the apply thread to the consensus thread. */
 export type ApplyToConsensus =
   | RecoveryRequest
-  /** The answer to `recovered`; sent again whenever the member list changes. */
+  /** The member list. First sent after the log has been replayed (`recovered`), then whenever it changes. */
   | { readonly type: 'membership'; readonly view: MembershipView }
   /** Starts a ReadIndex round. The next one is sent only after `read-ready`. */
   | { readonly type: 'read-index' }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
-  /** Sent once a second. */
+  /** This member's health, as the apply thread sees it. Sent once a second. */
   | { readonly type: 'health'; readonly problems: readonly string[]; readonly report: PeerReport }
   /** Sent once a second while the member serves, so that the consensus thread can tell the age of a proposal. */
   | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
@@ -36,7 +36,10 @@ export type ApplyToConsensus =
   | ReleaseLogMessage
   | Close
 
-/** The steps of a forced new cluster, sent before the first `membership`. Each is answered by entries and `recovered`. */
+/**
+ * The steps of `--force-new-cluster`, requested before Raft starts. The consensus thread answers with entries, then
+ * `recovered`.
+ */
 export type RecoveryRequest =
   /** Treats the uncommitted tail of the log as committed. */
   { readonly type: 'commit-tail' } | { readonly type: 'append-forced'; readonly change: ConfigurationChange }
@@ -53,7 +56,7 @@ export type ConsensusToApply =
   | { readonly type: 'read-ready' }
   | { readonly type: 'excluded'; readonly why: Exclusion }
   | { readonly type: 'findings'; readonly findings: ProblemsByTopic }
-  /** Sent once a second while this member leads. */
+  /** The followers' heartbeat statistics. Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
   /** The members that cannot be reached, or have sent nothing for some seconds. Sent when the list changes. */
   | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }

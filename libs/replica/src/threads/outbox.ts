@@ -56,7 +56,7 @@ export class Outbox<Message extends ControlMessage = never> {
     this.#push({ what: 'message', kind: recordKind.entry, message: record })
   }
 
-  /** The caller may extend the run until the next `flush`. */
+  /** Queues a range of committed local proposals. The caller may extend the range until the next `flush`. */
   sendRun(run: OwnRun): void {
     this.#push({ what: 'run', run })
   }

@@ -1,6 +1,4 @@
-/**
- * The memory that the three parts share: four rings, the words on which the threads sleep, and a few metrics.
- */
+/** The memory that the apply, consensus and log threads share: four ring buffers, futex words, and a few metrics. */
 import { createRingMemory, type RingMemory } from './ring.ts'
 import { createWakeMemory } from './wake.ts'
 import { withdrawnFlagCount } from './withdrawn-proposals.ts'
@@ -21,31 +19,31 @@ export const defaultPipelineSizes: PipelineSizes = {
   committedBytes: 1024 * 1024,
 }
 
-/** If it is shared memory, it can be posted to a worker as it is. */
+/** The buffers through which the threads communicate. If they are shared memory, they can be posted to a worker. */
 export type PipelineMemory = {
-  /** apply → consensus */
+  /** The ring buffer from the apply thread to the consensus thread. */
   readonly proposals: RingMemory
-  /** consensus → log */
+  /** The ring buffer from the consensus thread to the log thread. */
   readonly appends: RingMemory
-  /** log → consensus */
+  /** The ring buffer from the log thread to the consensus thread. */
   readonly recovered: RingMemory
-  /** consensus → apply */
+  /** The ring buffer from the consensus thread to the apply thread. */
   readonly committed: RingMemory
   readonly applyWord: SharedArrayBuffer
   readonly consensusWord: SharedArrayBuffer
-  /** The consensus thread sleeps on this word while it waits only for the log. See flush-wait.ts. */
+  /** The futex word on which the consensus thread sleeps while it waits only for a disk flush. See flush-wait.ts. */
   readonly flushWord: SharedArrayBuffer
   readonly logWord: SharedArrayBuffer
-  /** See `controlWord`. */
+  /** Shared counters and flags, indexed by `sharedControlWordIndex`. */
   readonly control: SharedArrayBuffer
   readonly flushes: SharedArrayBuffer
-  /** See `WithdrawnProposals`. */
+  /** One flag per pending proposal, set when its caller has cancelled it. */
   readonly withdrawn: SharedArrayBuffer
 }
 
 /** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
 export const controlWord = {
-  /** Records from the consensus part that are durable, since the start, modulo 2^32. */
+  /** How many records the log thread has made durable since the start, modulo 2^32. */
   durableCount: 0,
   /** 1: the disk has room for client writes. */
   hasRoom: 16,
@@ -53,7 +51,7 @@ export const controlWord = {
   stop: 32,
   /** Flushes measured since the start, modulo 2^32. */
   flushCount: 48,
-  /** The callers of all local proposals before this number were told of a failure, or have their answer. */
+  /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
   failedBefore: 64,
 } as const
 

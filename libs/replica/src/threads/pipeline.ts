@@ -1,4 +1,4 @@
-/** The apply thread's interface to the consensus and log parts, whether they run in worker threads or in this one. */
+/** The apply thread's interface to Raft and the write-ahead log, whether they run in worker threads or in this one. */
 
 import type { ApplyToConsensus, ConsensusToApply } from './messages.ts'
 import type { Flush } from './pipeline-memory.ts'
@@ -17,18 +17,18 @@ export interface Pipeline {
   readonly committed: MessageReceiver<ConsensusToApply>
   /** Whether the disk has room for client writes. */
   readonly hasRoom: boolean
-  /** Takes effect at once, unlike a message: proposals before this number are no longer sent to a leader. */
+  /** Cancels the proposals before this sequence number: they are no longer sent to a leader. Takes effect at once. */
   readonly withdrawBefore: (number: number) => void
-  /** Flags that withdraw single proposals. Like `withdrawBefore`, they take effect at once. */
+  /** Shared flags that cancel single proposals. Like `withdrawBefore`, they take effect at once. */
   readonly withdrawn: WithdrawnProposals
   /** Reports each flush since the last call. */
   readonly takeFlushes: (each: (flush: Flush) => void) => void
   /** Calls back once, in a later turn, when a record has arrived or the full proposal ring has space again. */
   readonly whenWork: (callback: () => void) => void
-  /** Calls back once, when a part has failed: nothing will be committed any more. */
+  /** Calls back once, when the consensus or log stage has failed: nothing will be committed any more. */
   readonly onFatal: (callback: (error: Error) => void) => void
   /** Call it with the `close` message, so that the exit of a worker is not reported as a failure. */
   readonly expectEnd: () => void
-  /** Waits until the other parts have ended, as they do after a `close` message; those that have not are ended by force. */
+  /** Waits until the consensus and log stages have ended after a `close` message, and terminates those that do not. */
   readonly end: () => Promise<void>
 }

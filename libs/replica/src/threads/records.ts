@@ -7,11 +7,14 @@ import type { RingReader, RingWriter } from './ring.ts'
 
 /** The kinds of records. Numbers are little endian. */
 export const recordKind = {
-  /** apply → consensus: the data of a future entry. */
+  /** A proposal, sent from the apply thread to the consensus thread. */
   proposal: 1,
-  /** On all other rings: index, term and kind as 8-byte floats, then the data. */
+  /** A log entry: index, term and kind as 8-byte floats, then the data. */
   entry: 2,
-  /** consensus → apply: first index and term as 8-byte floats, first proposal number and count as 4-byte integers. */
+  /**
+   * A range of committed local proposals: first index and term (8-byte floats), first sequence number and count (4
+   * bytes each).
+   */
   ownRun: 3,
   /** A message of messages.ts: the length of its JSON (4 bytes), the JSON, then its `data` if it has any. */
   control: 4,
@@ -105,7 +108,10 @@ export class MessageSender<Message extends ControlMessage = never> {
     return true
   }
 
-  /** Publishes when the ring is full, because the consumer can only release records that it has seen. */
+  /**
+   * Reserves space in the ring buffer. If it is full, pending records are published, so that the consumer can free
+   * space.
+   */
   #reserve(sizeBytes: number): number {
     const offset = this.#writer.reserve(sizeBytes)
     if (offset === -1) this.#writer.publish()
@@ -202,7 +208,7 @@ export class MessageReceiver<Message extends ControlMessage = never> {
     return message
   }
 
-  /** The content from `from` bytes on, in place. */
+  /** The current message's bytes from offset `from` on, without a copy. */
   content(from = 0): Uint8Array {
     return this.bytes.subarray(this.offset + from, this.offset + this.sizeBytes)
   }

@@ -1,5 +1,6 @@
 /**
- * The two loops that drive a part in a worker thread.
+ * The two loops that run a pipeline stage (consensus or log writing) in a worker thread: blocking, or on the event
+ * loop.
  *
  * @see docs/decisions/005-one-process-three-threads.md for what a wake-up costs
  */
@@ -7,7 +8,7 @@ import type { FlushWait } from './flush-wait.ts'
 import type { Part } from './part.ts'
 import { sleep, sleepAsync } from './wake.ts'
 
-/** Runs a part until it is over, and blocks the thread whenever the part has no work. */
+/** Runs a pipeline stage until it ends, and blocks the thread whenever the stage has no work. */
 export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
   const word = new Int32Array(wordMemory)
   while (!part.isOver) {
@@ -17,7 +18,7 @@ export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
 
 /** After this many consecutive steps the thread yields to its event loop. */
 const stepsPerTurn = 16
-/** How long a part without deadlines may keep its thread from the event loop. */
+/** How long a stage without timers may block its thread before the event loop runs again. */
 const blockingMsMax = 10
 
 type EventLoopOptions = {
@@ -26,7 +27,7 @@ type EventLoopOptions = {
   readonly flushWait: FlushWait
 }
 
-/** As `runPart`, in a thread that also has sockets. Rejects if a step throws. */
+/** Runs a pipeline stage on the event loop, for a thread that also has sockets. Rejects if a step throws. */
 export function runPartOnEventLoop(
   part: Part,
   wordMemory: SharedArrayBuffer,
@@ -36,7 +37,9 @@ export function runPartOnEventLoop(
   return new Promise((resolve, reject) => {
     let hasEnded = false
     let isScheduled = false
-    /** An asynchronous wait cannot be cancelled, so it stays pending across the turns that have other causes. */
+    /**
+     * `Atomics.waitAsync` cannot be cancelled, so one wait stays pending while sockets and timers trigger other steps.
+     */
     let isWaiting = false
     let timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined
 
@@ -56,14 +59,14 @@ export function runPartOnEventLoop(
     }
     const onTimer = (): void => {
       timer = undefined
-      // Not at once: after a stall, the messages that wait in the sockets must be read first.
+      // The step is deferred, because after a stall the messages that wait in the sockets must be read first.
       schedule()
     }
 
     const wait = (): void => {
       const sleepMs = part.sleepMs()
       const dueMs = performance.now() + sleepMs
-      // A timer that is too early only costs an empty turn, so it is kept.
+      // The timer is replaced only by an earlier one. One that fires too early only costs an idle step.
       if (dueMs < (timer?.dueMs ?? Number.POSITIVE_INFINITY) - 1) {
         clearTimeout(timer?.handle)
         timer = { handle: setTimeout(onTimer, Math.ceil(sleepMs)), dueMs }
@@ -88,12 +91,13 @@ export function runPartOnEventLoop(
       if (hasEnded) return
       try {
         if (!isWaiting) runBlocking(part, word)
-        // Always last: a step can leave work that `hasWork` does not see, so the thread may wait only after an idle step.
+        // Step until one step is idle before sleeping, because a step can leave work that `hasWork` does not see.
         let steps = 0
         while (steps < stepsPerTurn && part.step()) steps += 1
         if (part.isOver) end(resolve)
         else if (steps === stepsPerTurn) schedule()
-        // In a later tick, because the frames of this turn are written in the next one.
+        // Block for the disk flush only in a later tick, after this turn's messages have been written to the peers'
+        // sockets.
         else if (flushWait.isWorthwhile()) process.nextTick(awaitFlush)
         else wait()
       } catch (error) {
@@ -107,8 +111,8 @@ export function runPartOnEventLoop(
 }
 
 /**
- * A part without deadlines has no peers to answer: it belongs to the only member of its cluster. Its next work comes from
- * another thread, and a blocking wait for that costs one system call where the event loop makes three.
+ * Runs the stage with blocking waits in a one-member cluster, which has no timers or peers. Its work comes from another
+ * thread, and a blocking wait costs one system call where the event loop makes three.
  */
 function runBlocking(part: Part, word: Int32Array): void {
   let untilMs: number | undefined

@@ -1,4 +1,4 @@
-/** The main function of a replica's worker threads. `role` selects the log or the consensus part. */
+/** The main function of a replica's worker threads. `role` selects the log thread or the consensus thread. */
 import type { MessagePort } from 'node:worker_threads'
 import { type ConsensusWorkerData, runConsensusWorker } from './consensus-worker.ts'
 import { describeFailure } from './failure.ts'

@@ -5,7 +5,7 @@
  */
 /// <reference lib="es2024.sharedmemory" />
 
-/** Tells a thread (or a part of this one) that there is work. Cheap when it is awake. */
+/** Wakes a sleeping thread, or a stage in this thread, because it has work. Cheap if it is awake. */
 export interface Wake {
   signal(): void
 }
@@ -13,10 +13,10 @@ export interface Wake {
 const awake = 0
 const asleep = 1
 
-/** The memory of one thread's word. */
+/** Allocates the shared 32-bit word on which one thread sleeps, like a futex. */
 export const createWakeMemory = (): SharedArrayBuffer => new SharedArrayBuffer(4)
 
-/** Wakes a thread through the first of these words that it sleeps on. */
+/** Creates a waker for a thread that may sleep on any of these futex words. */
 export function createWake(...memories: readonly SharedArrayBuffer[]): Wake {
   const words = memories.map((memory) => new Int32Array(memory))
   return {
@@ -31,8 +31,8 @@ export function createWake(...memories: readonly SharedArrayBuffer[]): Wake {
 }
 
 /**
- * Blocks this thread until its word is signalled or the time is over; returns at once when there is work. The
- * thread's event loop does not run meanwhile.
+ * Blocks this thread until another one signals its futex word, or until the timeout; returns at once if there is work.
+ * The thread's event loop does not run meanwhile.
  *
  * @param timeoutMs `Infinity` for no limit
  */
@@ -43,8 +43,8 @@ export function sleep(word: Int32Array, hasWork: () => boolean, timeoutMs: numbe
 }
 
 /**
- * `sleep` for a thread with an event loop: calls back, once, in a later turn, when the word is signalled or there is
- * work already.
+ * Waits without blocking the event loop: calls back once, asynchronously, when another thread signals the futex word
+ * or if there is work already.
  */
 export function sleepAsync(word: Int32Array, hasWork: () => boolean, onWake: () => void): void {
   Atomics.store(word, 0, asleep)

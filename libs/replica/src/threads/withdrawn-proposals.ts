@@ -13,7 +13,10 @@ export class WithdrawnProposals {
     this.#flags = new Uint8Array(memory)
   }
 
-  /** Call it for each new proposal. The ring that carries the proposal also publishes this write. */
+  /**
+   * Clears the cancellation flag for a new proposal. Publishing the proposal also makes this write visible to the other
+   * thread.
+   */
   clear(number: number): void {
     this.#flags[number & (withdrawnFlagCount - 1)] = 0
   }

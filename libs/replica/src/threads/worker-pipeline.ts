@@ -1,4 +1,4 @@
-/** Runs the consensus and log parts in one worker thread each. The state machine stays in this thread. */
+/** Runs Raft and the write-ahead log in one worker thread each. The state machine stays in this thread. */
 import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
 import type { ElectionTiming } from '../consensus/timing.ts'
@@ -27,7 +27,7 @@ export type WorkerPipelineOptions = {
   /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
   readonly sizes?: PipelineSizes | undefined
-  /** The data of entry 1 if the log is new; null: this member joins a cluster. */
+  /** The bootstrap entry (the initial members), used if the log is new. Null: this member joins an existing cluster. */
   readonly founding: Uint8Array | null
   /** Where to listen for other members. */
   readonly peerPort?: PeerPort | undefined

@@ -8,7 +8,7 @@ import type { MembershipView } from './peers.ts'
 /** The peer URLs in this member's settings. */
 export type ConfiguredUrls = {
   readonly own: readonly string[]
-  /** Those of all members. */
+  /** The configured peer URLs of all members. */
   readonly all: readonly string[]
 }
 
@@ -23,11 +23,14 @@ export function hasMoved(list: MemberList, { own }: ConfiguredUrls): boolean {
   return listed.length > 0 && own.length > 0 && !own.some((url) => listed.includes(url))
 }
 
-/** The configured URLs at which other members may be. None unless this member has moved: settings are often outdated. */
+/**
+ * The peers' URLs from the settings. Empty unless this member's own URL has changed, because settings are often
+ * outdated.
+ */
 export const configuredPeerUrls = (list: MemberList, configured: ConfiguredUrls): readonly string[] =>
   hasMoved(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 
-/** The problem of a member that has moved and reaches no leader. */
+/** The warning of a member whose peer URL has changed, and that reaches no leader. */
 export const movedFindings = (list: MemberList, { own }: ConfiguredUrls): ProblemsByTopic => ({
   address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
 })

@@ -10,12 +10,12 @@ export const protocol = 'cluster-peer'
 /** The HTTP status for another format version, cluster or member. */
 export const mismatchStatus = 412
 
-/** The exclusions that a member learns from the answer to its own handshake. */
+/** The reasons for which a peer rejects this member's handshake: removed, or log lost. */
 type Refused = Exclude<Exclusion, 'refounded'>
 
 const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Refused, number>
 
-/** Precedes the earlier state of the sender's log in the body of a refusal. */
+/** In a handshake rejection, this text precedes the log ID, term and index that the rejected member had before. */
 const earlierLogPrefix = ', which had incarnation, term and index '
 
 export type Refusal = {
@@ -25,7 +25,7 @@ export type Refusal = {
   readonly problem?: string
 }
 
-/** The body names member and cluster, so that an unrelated server's 409 or 410 is not mistaken for an exclusion. */
+/** The body names member and cluster, so that an unrelated server's 409 or 410 does not make a member shut down. */
 const exclusion = (why: Refused, member: string, clusterId: string): Refusal => ({
   status: exclusionStatus[why],
   reason:
@@ -34,13 +34,15 @@ const exclusion = (why: Refused, member: string, clusterId: string): Refusal => 
       : `member ${member} of cluster ${clusterId} has lost its log`,
 })
 
-/** The headers in which the sender describes its log. */
+/**
+ * The handshake headers with the sender's log ID, term, last index and process ID, from which a peer detects data loss.
+ */
 export const logHeaders = ({ incarnation, term, index, origin }: ClaimedLog) => ({
   'X-Log-State': `${incarnation} ${term} ${index}`,
   'X-Origin': origin,
 })
 
-/** The sender's log according to its handshake. Undefined if it does not describe it. */
+/** Parses the sender's log ID, term and last index from its handshake headers. Undefined if they are missing. */
 export function claimedLogOf(headers: FrameHeaders): ClaimedLog | undefined {
   const state = parseLogState(String(headers['x-log-state']))
   return state && { ...state, origin: printable(headers['x-origin']) }
@@ -104,8 +106,8 @@ export function checkHandshake(
 }
 
 /**
- * When the peer's cluster was founded, relative to this member's; `forked` if a forced new cluster has split one
- * founding. Undefined if the incarnation is the same, or either is unknown.
+ * Whether the peer's cluster was bootstrapped earlier or later than this member's; `forked` if `--force-new-cluster`
+ * split them. Undefined if both have the same unique ID (incarnation), or either ID is unknown.
  */
 export function compareIncarnations(
   headers: FrameHeaders,
@@ -118,7 +120,9 @@ export function compareIncarnations(
   return isFoundedBefore(theirs, incarnation) ? 'earlier' : 'later'
 }
 
-/** The sender's reading of a refusal. `lost-log` counts only if the sender's own log bears it out. */
+/**
+ * Parses why a peer rejected this member's handshake. `lost-log` is believed only if this member's own log confirms it.
+ */
 export function exclusionIn(
   { status, reason }: Refusal,
   sender: {

@@ -38,7 +38,7 @@ export class IncomingStreams {
   readonly #options: IncomingStreamsOptions
   /** The latest stream of each peer and channel. */
   readonly #streams = new Map<string, Stream>()
-  /** Peers from an older incarnation that address this member, and are not in its member list. */
+  /** Peers from an older cluster with the same ID that still contact this member, and are not in its member list. */
   readonly #formerPeers = new Set<MemberId>()
   #lastProblem: { readonly atMs: number; readonly text: string } | undefined
 
@@ -85,7 +85,7 @@ export class IncomingStreams {
     }
   }
 
-  /** Closes the streams that a new view no longer admits. Their peers reconnect, and then get the reason. */
+  /** Closes the streams of peers that the new membership no longer admits. They reconnect, and then get the reason. */
   recheck(view: MembershipView): void {
     for (const [name, { from, headers, close }] of this.#streams) {
       if (!view.removed.includes(from) && compareIncarnations(headers, view) === undefined) continue
@@ -99,9 +99,11 @@ export class IncomingStreams {
     if (founded === undefined) return
     const { outgoing, deliver } = this.#options
     const from = String(headers['x-from'])
-    // A stream that this member opened before it knew its incarnation was not checked by the peer.
+    // Reopen streams that this member opened before it knew its cluster's unique ID, because the peer could not check
+    // them.
     outgoing.reset(from, 0)
-    // The first member of a grown cluster founds a cluster of one if its disk is empty. It must stop serving clients.
+    // If a cluster's first member loses its disk, it bootstraps a new cluster of one. It must then stop serving
+    // clients.
     if (founded !== 'earlier' || view.removed.includes(from) || view.members.some(({ id }) => id === from)) return
     if (this.#formerPeers.size < witnessCount) this.#formerPeers.add(from)
     if (this.#formerPeers.size === witnessCount) deliver({ type: 'excluded', from, to: view.self, why: 'refounded' })
@@ -117,7 +119,7 @@ export class IncomingStreams {
     outgoing.noteHeard(from)
     try {
       const message = decodePeerMessage(frame)
-      // An exclusion comes only from a handshake, never in a frame.
+      // Only the local transport creates `excluded` messages, after a rejected handshake; a peer must never send one.
       if (message.from !== from || message.type === 'excluded') throw new Error(`a ${message.type} of ${message.from}`)
       if (log !== undefined) logs().note(message, log)
       deliver(message)

@@ -40,7 +40,7 @@ type Stream = {
 
 const openTimeoutMs = 2000
 const retryMs = 200
-/** Further messages are dropped. */
+/** The limit for messages that wait for a stream to open. Further messages are dropped. */
 const queueLengthMax = 64
 
 export class OutgoingStreams {

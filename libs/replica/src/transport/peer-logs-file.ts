@@ -1,4 +1,7 @@
-/** Keeps `PeerLogs` in the data directory, so that it survives a restart of all members. Format: docs/formats/peer.md. */
+/**
+ * Saves each peer's last known log ID, term and index, so that they survive a restart of all members. See
+ * docs/formats/peer.md.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
@@ -14,9 +17,10 @@ export type StoredPeerLogs = {
 const saveDelayMs = 5000
 
 /**
- * Call it while the log is open, which locks the directory.
+ * Opens the file with the peers' last known log positions. Call it while the log is open, which locks the directory.
  *
- * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore it.
+ * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore
+ *   it.
  */
 export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
   const path = join(directory, '.peer-logs')

@@ -15,7 +15,10 @@ export type LogState = {
 /** The sender's current term and last index in a handshake. `origin` identifies its process. */
 export type ClaimedLog = LogState & { readonly origin: string }
 
-/** Whether `log` cannot be a later state of `earlier`. */
+/**
+ * Whether a peer has lost data: the log that it reports now cannot be a continuation of the one that it reported
+ * earlier.
+ */
 export const hasLost = (log: LogState, earlier: LogState): boolean =>
   log.incarnation !== earlier.incarnation || log.term < earlier.term || log.index < earlier.index
 
@@ -36,14 +39,21 @@ export class PeerLogs {
     return Object.fromEntries(this.#known)
   }
 
-  /** The state that the peer's log had before, if the log that it now claims has lost some of it. */
+  /**
+   * Returns the peer's earlier log position if the one in its handshake is behind it, which means that it has lost
+   * data.
+   */
   findLoss(member: MemberId, claimed: ClaimedLog): LogState | undefined {
     const known = this.#known.get(member)
-    // Messages of a running process can overtake the handshake of another of its streams.
+    // Only a restarted peer is checked, because a running one's messages can overtake the handshake of its other
+    // streams.
     return known !== undefined && known.origin !== claimed.origin && hasLost(claimed, known) ? known : undefined
   }
 
-  /** Call it for each message of an accepted stream. A peer that has neither voted nor stored entries may start anew. */
+  /**
+   * Updates the peer's known log position from a message. A peer that has neither voted nor stored entries may wipe its
+   * disk.
+   */
   note(message: PeerMessage, claimed: ClaimedLog): void {
     switch (message.type) {
       // Raft sends these only when their term is durable.
@@ -52,7 +62,8 @@ export class PeerLogs {
       case 'append-accepted':
         this.#raise(message.from, claimed, message.term, 0)
         return
-      // Unlike an acknowledged entry, an applied one is never truncated. Entry 1 comes from the settings.
+      // Track the applied index, which is never truncated, unlike an acknowledged one. Index 1 is rebuilt from the
+      // settings.
       case 'alive':
         if (message.applied !== undefined && message.applied > 1) this.#raise(message.from, claimed, 0, message.applied)
         return

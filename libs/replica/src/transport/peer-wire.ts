@@ -22,7 +22,7 @@ const lengthBytes = 4
 export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   switch (message.type) {
     case 'append-entries': {
-      // No rest pattern, which takes V8's slow path: this runs for each write and follower.
+      // Avoid object rest syntax, which is slow in V8: this runs for each write and follower.
       const { type, from, to, term, previousIndex, previousTerm, commit, entries } = message
       const head = { type, from, to, term, previousIndex, previousTerm, commit }
       return [...headOf(head satisfies Omit<typeof message, 'entries'>), encodeEntries(entries)]
@@ -52,7 +52,8 @@ export function decodePeerMessage(frame: Uint8Array): PeerMessage {
   const headEnd = lengthBytes + view.getUint32(0, true)
   const head = JSON.parse(utf8.decode(frame.subarray(lengthBytes, headEnd)))
   switch (head.type) {
-    // The frequent messages are completed in place: for a spread with an added field, V8 builds a new hidden class each time.
+    // Frequent messages get their fields added in place, because an object spread makes V8 build a new hidden class
+    // each time.
     case 'append-entries':
       head.entries = decodeEntries(frame, view, headEnd, head.previousIndex)
       return head

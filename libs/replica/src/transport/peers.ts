@@ -10,7 +10,7 @@ export type PeerMessage =
    * Made by the local transport when a handshake shows that this member can no longer take part. Never sent in a frame.
    */
   | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
-  /** See time-exchange.ts. */
+  /** Clock synchronization between members; see time-exchange.ts. */
   | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & ClockRequest)
   | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
   /**
@@ -18,7 +18,7 @@ export type PeerMessage =
    * election. `applied` is the sender's last applied index.
    */
   | ({ readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly applied?: number } & PeerReport)
-  /** See consensus/snapshot-transfer.ts. */
+  /** The transfer of a snapshot in chunks; see consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
 
@@ -31,7 +31,7 @@ export type ClockResponse = ClockRequest & {
   readonly wallMs?: number | undefined
 }
 
-/** The values that members compare with each other. */
+/** The state hash and the clock skew, which members exchange to detect diverged state and wrong clocks. */
 export type PeerReport = {
   readonly hash?: StateHash | undefined
   /** The sender's wall clock minus the cluster time. Absent until the sender serves. */
@@ -42,7 +42,10 @@ export type PeerReport = {
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
 
 export type SnapshotRequest = {
-  /** The peer: the requester on the leader, and the leader on the requester. */
+  /**
+   * The other end of the transfer: the requesting follower as seen by the leader, or the leader as seen by that
+   * follower.
+   */
   readonly member: MemberId
   /** The number of the part. 0 starts a new transfer. */
   readonly number: number
@@ -51,7 +54,10 @@ export type SnapshotRequest = {
 }
 
 export type SnapshotPart = {
-  /** The peer: the recipient on the leader, and the leader on the recipient. */
+  /**
+   * The other end of the transfer: the receiving follower as seen by the leader, or the leader as seen by that
+   * follower.
+   */
   readonly member: MemberId
   readonly number: number
   /** The index and term of the last entry in the snapshot. */
@@ -106,9 +112,12 @@ export type MembershipView = {
   /** This member. */
   readonly self: MemberId
   readonly clusterId: string
-  /** See incarnation.ts. Absent until this member has applied a command. */
+  /**
+   * The unique ID that tells apart clusters with the same cluster ID (incarnation.ts). Absent until a command is
+   * applied.
+   */
   readonly incarnation?: string | undefined
-  /** The random ID of this member's log, and the origin of its process. See peer-logs.ts. */
+  /** The random IDs of this member's log and of its process, by which peers detect data loss. See peer-logs.ts. */
   readonly log?: { readonly incarnation: string; readonly origin: number } | undefined
   readonly configuration: Configuration
   readonly members: readonly {

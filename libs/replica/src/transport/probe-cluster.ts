@@ -7,7 +7,7 @@ import type { MembershipView } from './peers.ts'
 const timeoutMs = 2000
 
 /**
- * A member that cannot be reached counts as lost, which is the case that a forced new cluster is for.
+ * Checks before `--force-new-cluster` that the other members have no quorum. Unreachable members count as lost.
  *
  * @throws ReplicaError `replica/cluster-alive` if the others have a leader, or if enough of them run to elect one
  */

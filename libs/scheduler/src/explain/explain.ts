@@ -52,7 +52,7 @@ export function explain(
   return { ...facts, ...explanationLines(facts) }
 }
 
-/** Adds verdicts for drained machines: they accept no unit, but keep those that fit nowhere else. */
+/** Adds a placement verdict for each drained machine: it accepts no unit, but keeps those that fit nowhere else. */
 function withDrained(verdicts: readonly MachineVerdict[], drained: readonly Machine[], here: string | undefined) {
   const ofDrained = drained.map(
     ({ id }): MachineVerdict => ({ machine: id, verdict: id === here ? fits : { kind: 'cordoned' } }),

@@ -91,7 +91,7 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
       const left = from === undefined ? goesOn : `; it leaves ${from}: ${reason ?? ''}`
       if (machineCount === 0) return `${unit}: waits, there is no machine${left}`
       const able = machines.filter(({ verdict }) => verdict.kind === 'fits' || verdict.kind === 'replace').length
-      // A unit can wait while a machine fits only under a policy that plans one round at a time.
+      // A unit can be unplaced although a machine fits only under fleet's policy, which plans one round at a time.
       const next = able > 0 ? '; the next round places it' : ''
       return `${unit}: waits, ${count(able)} can run it${next}${left}`
     }

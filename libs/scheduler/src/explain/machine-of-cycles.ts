@@ -11,7 +11,7 @@ export function findMachineOfCycles(units: readonly Pick<Unit, 'name' | 'require
   const peers = new Map(units.map(({ name, requirements }) => [name, requirements.machineOf]))
   const cycles: (readonly string[])[] = []
   const told = new Set<string>()
-  // A unit in a cycle has both a peer and a follower, so all other units are pruned first.
+  // A unit in a cycle both has `MachineOf=` and is named in one, so all other units are pruned first.
   const inside = [...withoutEnds(peers)]
   const leading = withoutEnds(followersIn(new Map(inside.map((name) => [name, peers.get(name) ?? []]))))
   for (const name of inside.filter((each) => leading.has(each)).sort(compareText)) {

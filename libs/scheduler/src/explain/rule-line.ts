@@ -1,9 +1,9 @@
-/** Finds the line of a unit file that causes a verdict. */
+/** Finds the `[X-Fleet]` line of a unit file that explains why a machine cannot run the unit. */
 
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
 import type { Verdict } from '../rules/placement-rules.ts'
 
-/** A line of a unit file that decides a verdict. */
+/** The `[X-Fleet]` line of a unit file that decides whether a machine can run a unit. */
 export type RuleLine = {
   /** The unit whose file has the line: the one that is explained, or the one that it conflicts with. */
   readonly unit: string

@@ -48,7 +48,7 @@ export type MachineSets =
   /** All machines with this metadata as one set. Without `value`, one set for each value of the key. */
   | { readonly kind: 'metadata'; readonly key: string; readonly value?: string | undefined }
 
-/** Enumerates the sets as lists of machine IDs, and counts them. */
+/** Enumerates the sets of machines whose loss is simulated, as lists of IDs, and counts them. */
 export function machineSets(
   machines: readonly Machine[],
   which: MachineSets,
@@ -76,7 +76,7 @@ export type LossOutcome = { readonly machines: readonly string[]; readonly outco
 export type LossProgress = {
   readonly done: number
   readonly total: number
-  /** The set that was simulated last. */
+  /** The outcome for the set of lost machines that was simulated last. */
   readonly latest: LossOutcome | undefined
   /** The worst set so far: by unplaced units, then moves, then highest load. The first one wins a tie. */
   readonly worst: LossOutcome | undefined

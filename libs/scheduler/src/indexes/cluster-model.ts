@@ -24,9 +24,9 @@ export type ClusterModel = {
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
   readonly hasMetadata: (entry: UnitEntry, machine: MachineEntry) => boolean
-  /** Moves a unit to another machine in the draft, or off its machine. */
+  /** Moves a unit to another machine, or off its machine, in the plan under construction. */
   readonly move: (entry: UnitEntry, machine: string | undefined) => void
-  /** Sets the unit's machine as the registry has it. This does not change the draft. */
+  /** Sets the unit's machine as the registry has it. This does not change the plan under construction. */
   readonly store: (entry: UnitEntry, machine: string | undefined) => void
   /** Applies a change of the cluster to the model. */
   readonly apply: (change: ClusterChange) => void
@@ -75,7 +75,7 @@ export function createClusterModel(
     if (after !== undefined && after !== before) globals.fill(after)
   }
 
-  /** Changes a unit's shape, and updates every index that is keyed by shape. */
+  /** Changes a unit's shape (its interned placement requirements), and updates every index that is keyed by shape. */
   function reshape(entry: UnitEntry, before: Shape, change: () => void): void {
     const homes = machinesWith(entry, machines)
     for (const machine of homes) machine.units.remove(entry)
@@ -104,7 +104,10 @@ export function createClusterModel(
     else if (machine !== undefined && globals.isNear(entry)) globals.fill(machine)
   }
 
-  /** Called after the replacing entry is added, so that globs and shapes that both use are not freed and rebuilt. */
+  /**
+   * Frees a replaced unit's interned globs and requirements. Called after its successor is added, so shared ones
+   * survive.
+   */
   function release(entry: UnitEntry): void {
     const { unused, hasGlobsLess } = units.release(entry)
     if (unused !== undefined) machines.forget(unused)
@@ -157,7 +160,7 @@ export function createClusterModel(
       for (const member of members) member.liveMachine = undefined
       waiting.wakeByMachineId(id)
     }
-    // Put the units back on their stored machine and queue them for review.
+    // Put the units back on the machine that the registry names, and queue them for a placement check.
     for (const member of stored.machineWent(id, members, mayBeAlive)) {
       if (member.machine === undefined) move(member, id)
       review.add(member)

@@ -33,7 +33,10 @@ export function createDirtyUnits() {
     waiting,
     /** Replaced units that fitted on no other machine, with the versions of cluster and machine at that attempt. */
     stuck,
-    /** Increases when a unit leaves a machine, a possible peer arrives, or a machine joins or leaves. */
+    /**
+     * Increases when a unit leaves a machine, a unit named in `MachineOf=` arrives on one, or a machine joins or
+     * leaves.
+     */
     version: (): number => version,
     /** Runs a trial that undoes its own moves, without marking any unit dirty. */
     untracked<T>(attempt: () => T): T {
@@ -42,7 +45,7 @@ export function createDirtyUnits() {
       silence--
       return result
     },
-    /** A scheduled unit was given another machine in the draft, or none. */
+    /** Reports that the plan under construction has moved a scheduled unit to another machine, or off its machine. */
     moved(entry: UnitEntry, from: string | undefined): void {
       if (silence > 0) return
       if (entry.machine === undefined && from !== undefined) waiting.add(entry)

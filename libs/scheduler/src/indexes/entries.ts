@@ -17,11 +17,11 @@ export type UnitEntry = {
   /** How the unit counts for load, conflicts and `MachineOf=`. It is `none` if the unit should not run. */
   readonly role: 'scheduled' | 'global' | 'none'
   shape: Shape
-  /** ID of the unit's machine in the draft. That machine may be lost. */
+  /** ID of the unit's machine in the plan under construction. That machine may be lost. */
   machine: string | undefined
-  /** The entry of that machine, while it is alive and lists the unit. */
+  /** The entry of the unit's machine, while that machine is alive and lists the unit. */
   liveMachine: MachineEntry | undefined
-  /** The unit's index in that machine's list of scheduled units. */
+  /** The unit's index in its machine's list of scheduled units. */
   slot: number
   /** ID of the unit's machine in the registry, assuming that the last plan was carried out. */
   storedMachine: string | undefined

@@ -51,7 +51,7 @@ export function createGlobalUnits(entries: readonly UnitEntry[], machines: Machi
       globals.splice(globals.indexOf(entry), 1)
       refill()
     },
-    /** Rebuilds the glob sets after the shapes of units have changed. */
+    /** Rebuilds the sets of conflict globs after the interned requirements of units have changed. */
     reshaped,
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The units without a machine, grouped by shape, like kube-scheduler's queue of unschedulable pods. A shape sleeps when
- * no machine fits it. Only an event on a machine can change that, so a woken shape is checked against only the machines
- * that had one.
+ * The units without a machine, grouped by shape (equal placement requirements), like kube-scheduler's queue of
+ * unschedulable pods. A shape sleeps when no machine fits it. Only an event on a machine can change that, so a woken
+ * shape is checked against only the machines that had one.
  */
 
 import { SetMultimap } from '@cluster/prelude'
@@ -16,7 +16,7 @@ type Queue = {
   readonly shape: Shape
   readonly entries: SortedEntries
   candidates: 'unknown' | Set<MachineEntry>
-  /** Whether the wake-up indexes contain the queue. A shape that never slept needs no wake-up, and most never sleep. */
+  /** Whether the queue is in the indexes that trigger a retry. That is needed only once no machine fitted its units. */
   isIndexed: boolean
 }
 
@@ -25,10 +25,10 @@ export function createPendingQueue() {
   /** Recycled lists of closed queues. Most queues are opened for one unit and closed at once. */
   const spare: SortedEntries[] = []
   const awake = new Set<Queue>()
-  /** By glob ID: the shapes that declare it in `Conflicts=`, and the shapes whose names it matches. */
+  /** By glob ID: the queues of pending units that declare it in `Conflicts=`, and of those whose names it matches. */
   const carriers = new SetMultimap<number, Queue>()
   const matched = new SetMultimap<number, Queue>()
-  /** Shapes without `MachineOf=`. */
+  /** The queues of pending units that have no `MachineOf=`. */
   const alone = new Set<Queue>()
   const byMachineId = new SetMultimap<string, Queue>()
   let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
@@ -90,9 +90,9 @@ export function createPendingQueue() {
   return {
     add,
     remove,
-    /** The only machines that may fit the shape; `unknown` if all must be checked. */
+    /** The only machines that may fit pending units with these requirements; `unknown` if all must be checked. */
     candidatesOf: (shape: Shape): 'unknown' | ReadonlySet<MachineEntry> => queues.get(shape)?.candidates ?? 'unknown',
-    /** Records that no machine fits the shape now. */
+    /** Records that no machine fits these requirements now, so their units are skipped until a machine changes. */
     sleep(shape: Shape): void {
       const queue = queues.get(shape)
       if (queue === undefined) return
@@ -100,28 +100,29 @@ export function createPendingQueue() {
       awake.delete(queue)
       index(queue)
     },
-    /** Makes the machine a candidate for the shape. Does nothing if no unit of that shape is pending. */
+    /** Retries pending units with these requirements on this machine. Does nothing if there are none. */
     wake(shape: Shape, machine: MachineEntry): void {
       const queue = queues.get(shape)
       if (queue !== undefined) wakeQueue(queue, machine)
     },
-    /** Wakes the shapes that a new or relabelled machine may fit. */
+    /** Marks for a retry the pending units that a new or relabelled machine may fit. */
     wakeByMachine(machine: MachineEntry, meets: (requirement: MetadataRequirement | undefined) => boolean): void {
       for (const queue of alone) if (meets(queue.shape.metadata)) wakeQueue(queue, machine)
     },
-    /** Wakes the shapes whose `MachineID=` names this machine, which has joined or left. */
+    /** Marks for a retry the pending units whose `MachineID=` names this machine, which has joined or left. */
     wakeByMachineId(id: string): void {
       for (const queue of byMachineId.get(id)) wakeQueueForAll(queue)
       if (id.length > 8) for (const queue of byMachineId.get(id.slice(0, 8))) wakeQueueForAll(queue)
     },
-    /** Wakes the shapes that conflict with a unit that has left the machine. */
+    /** Marks for a retry the pending units that conflict with a unit that has left the machine. */
     wakeByDeparture(left: Shape, machine: MachineEntry): void {
       for (const glob of left.conflicts) for (const queue of matched.get(glob)) wakeQueue(queue, machine)
       for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
     },
     /**
-     * Moves a pending unit to its new shape. It keeps its candidates, because the shapes differ only in a glob that no
-     * unit declares.
+     * Moves a pending unit to the queue of its new interned requirements. It keeps its candidate machines, because old
+     * and
+     * new differ only in a glob that no unit declares.
      */
     reshape(entry: UnitEntry, before: Shape, change: () => void): void {
       const candidates = queues.get(before)?.candidates
@@ -137,8 +138,9 @@ export function createPendingQueue() {
       if (queue.candidates === 'unknown' || queue.candidates.size > 0) rouse(queue)
     },
     /**
-     * Visits the pending units of all awake shapes in name order. A shape that falls asleep is skipped from then on, and
-     * one that wakes is visited from the current position.
+     * Visits, in name order, the pending units that may fit a machine. Units with equal requirements are skipped
+     * together
+     * once no machine fits them, and are visited from the current position when a machine becomes a candidate.
      */
     inOrder(visit: (entry: UnitEntry) => void): void {
       const heap = createEntryHeap<Queue>()

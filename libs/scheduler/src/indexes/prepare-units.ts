@@ -1,4 +1,4 @@
-/** Converts the units of a cluster state into entries, and builds their glob and shape tables. */
+/** Converts the units of a cluster state into the planner's entries, and interns their globs and requirements. */
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
 import { compareText } from '../order.ts'

@@ -1,6 +1,7 @@
 /**
- * A unit's requirements in interned form: its equivalence class for scheduling. Units with the same shape fit the same
- * machines, so one result serves all of them. Instances of a template usually share a shape.
+ * A shape is a unit's requirements in interned form: its equivalence class for scheduling. Units with the same shape
+ * fit
+ * the same machines, so one result serves all of them. Instances of a template usually share a shape.
  */
 import type { Unit } from '../model.ts'
 
@@ -14,7 +15,7 @@ export type Shape = {
   readonly replaces: readonly number[]
   /** IDs of all globs, from any unit, that match this unit's name. */
   readonly matchedBy: readonly number[]
-  /** The key under which the shape is interned. */
+  /** The map key under which these requirements are interned. */
   readonly key: string
 }
 
@@ -28,7 +29,7 @@ export function createShapeTable() {
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
 
   return {
-    /** Returns the unit's shape and increments its reference count. `idOf` must know the unit's globs. */
+    /** Interns the unit's requirements and increments their reference count. `idOf` must know the unit's globs. */
     acquire({ requirements }: Unit, idOf: (glob: string) => number | undefined, matchedBy: readonly number[]): Shape {
       const { machineId, machineOf } = requirements
       if (isPlain(requirements) && matchedBy.length === 0) return plain
@@ -60,7 +61,9 @@ export function createShapeTable() {
       shapes.set(key, { shape, metadataKey, uses: 1 })
       return shape
     },
-    /** Decrements the shape's reference count. Returns its metadata requirement if no unit uses that any more. */
+    /**
+     * Drops one reference to interned requirements. Returns their metadata requirement if no unit uses that any more.
+     */
     release(shape: Shape): MetadataRequirement | undefined {
       const known = shapes.get(shape.key)
       if (known === undefined) return undefined
@@ -79,7 +82,7 @@ export function createShapeTable() {
 
 const none: readonly never[] = []
 
-/** The shape without any requirement, which most units have. */
+/** The shared value for units without any placement requirement, which are the majority. */
 const plain: Shape = {
   machineId: undefined,
   machineOf: none,

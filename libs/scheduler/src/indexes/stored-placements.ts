@@ -58,9 +58,9 @@ export function createStoredPlacements(
   }
 
   return {
-    /** Targets of units that do not exist. */
+    /** Placements in the registry (`target` keys) whose unit does not exist. */
     orphans,
-    /** Global units that have a target. */
+    /** Global units that still have a `target` key, which assigns a unit to one machine. */
     targetedGlobals,
     /** IDs of machines that are not registered, but whose loss is not confirmed. */
     unconfirmed,
@@ -97,7 +97,7 @@ export function createStoredPlacements(
       entry.storedMachine = id
       add(entry)
     },
-    /** A new unit takes over the orphaned target of its name, unless it names a machine itself. */
+    /** A new unit takes over the machine in a leftover `target` key of its name, unless it names a machine itself. */
     withOrphanTarget(unit: Unit): Unit {
       const orphan = orphans.get(unit.name)
       orphans.delete(unit.name)

@@ -1,4 +1,4 @@
-/** All units by name, with their `MachineOf=` followers and their shared globs and shapes. */
+/** All units by name, with the units that name each in `MachineOf=`, and their interned globs and requirements. */
 
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
@@ -10,7 +10,7 @@ import { createSortedEntries } from './sorted-entries.ts'
 
 export type UnitTable = ReturnType<typeof createUnitTable>
 
-/** @param reshape called when an entry's shape must change; it has to call `change`, which sets the new shape */
+/** @param reshape called when a unit's interned requirements must change; it has to call `change`, which sets them */
 export function createUnitTable(
   { entries, globs, shapes }: PreparedUnits,
   policy: Policy,
@@ -44,7 +44,7 @@ export function createUnitTable(
     }
   }
 
-  /** A glob was added or removed, so every unit whose name it matches gets a new shape. */
+  /** A glob was added or removed, so every unit whose name it matches gets its requirements interned again. */
   const rematch = (glob: string): void => {
     const prefix = literalPrefix(glob)
     const exact = byName.get(glob)
@@ -90,7 +90,7 @@ export function createUnitTable(
     },
     /** Registers the unit's globs. Returns whether any of them is new. */
     acquireGlobs: (unit: Unit): boolean => changeGlobs(unit, globs.acquire),
-    /** Releases the globs and the shape of a removed unit. */
+    /** Releases the interned globs and requirements of a removed unit. */
     release({ unit, shape }: UnitEntry): {
       readonly hasGlobsLess: boolean
       readonly unused?: MetadataRequirement | undefined

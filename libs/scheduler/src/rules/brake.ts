@@ -5,7 +5,7 @@
  */
 import type { ClusterTask } from '../model.ts'
 
-/** The thresholds at which the brake holds moves back. */
+/** The thresholds above which the engine stops moving units off lost machines. */
 export type BrakePolicy = {
   /** The share of all placed units that may leave lost machines within the window; 1 never brakes. */
   readonly movedShareMax: number
@@ -15,7 +15,9 @@ export type BrakePolicy = {
   readonly freeLosses: number
 }
 
-/** A third of the units within a minute, and the loss of a single machine is never braked. */
+/**
+ * At most a third of the units may leave lost machines within a minute. The loss of a single machine is never limited.
+ */
 export const defaultBrakePolicy: BrakePolicy = { movedShareMax: 1 / 3, windowMs: 60_000, freeLosses: 1 }
 
 /** Earlier losses and moves. The caller keeps this between plans. */
@@ -24,11 +26,11 @@ export type BrakeHistory = {
   readonly lostAtMs: ReadonlyMap<string, number>
   /** When units were moved off lost machines before, one entry per unit and move. */
   readonly movedAtMs: readonly number[]
-  /** The time until which an operator has released the brake. */
+  /** The time until which an operator allows units to move off lost machines without a limit. */
   readonly releasedUntilMs?: number
 }
 
-/** The state of the cluster that the brake judges a plan against. */
+/** The cluster facts that decide whether a plan moves too many units off lost machines. */
 export type BrakeSituation = {
   readonly nowMs: number
   /** Units that are placed, before the plan. */
@@ -49,7 +51,7 @@ export type BrakeDecision =
       readonly reason: BrakeReason
     }
 
-/** Why the brake holds tasks back. `brakeText` renders it. */
+/** Why moves off lost machines are blocked. `renderBrakeReason` renders it. */
 export type BrakeReason = {
   /** The machines that vanished within the window, by ID. */
   readonly lostMachines: readonly string[]
@@ -94,7 +96,7 @@ export function brake(
 
 const namedMax = 10
 
-/** The reason as a sentence with its remedy. It names ten machines at most. */
+/** Says why units are not moved off lost machines, and what to do about it. It names ten machines at most. */
 export function brakeText({ lostMachines, wouldMove, moved, allowed, placedUnits }: BrakeReason): string {
   const before = moved === 0 ? '' : ` after ${moved} that moved already`
   const named = lostMachines.length > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines

@@ -1,5 +1,5 @@
 /**
- * Plans until nothing is left to do, so that a follower does not wait a round for a peer with a later name
+ * Plans until nothing is left to do, so that a unit does not wait a round for a `MachineOf=` peer with a later name
  * (docs/rules/fleet.md trap 40). Planning the result gives no further tasks.
  */
 import { followersOf, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
@@ -87,7 +87,7 @@ function placeWaiting(draft: Draft): void {
       if (!isPending(next)) continue
       const machine = selectMachine(model, next)
       if (machine === undefined) continue
-      // The unit fits there. Any change that affects this queues it for review again.
+      // The unit fits its new machine. Any change that affects this queues it for another placement check.
       model.dirty.review.delete(next)
       draft.schedule(next, machine, scheduleReason(storedTargetState(next.unit)))
       if (next.followers !== undefined) open.push(...followersOf(next).toReversed())
@@ -95,7 +95,7 @@ function placeWaiting(draft: Draft): void {
   })
 }
 
-/** Reduces the draft's steps to each unit's first unschedule and last schedule. */
+/** Reduces the planned steps to each unit's first unschedule and last schedule. */
 function netSteps({ steps, hasDetours }: Draft): readonly PlanStep[] {
   if (!hasDetours()) return steps.filter(({ entry }) => entry.storedMachine !== entry.machine)
   const firstLeave = new Map<UnitEntry, PlanStep>()

@@ -8,7 +8,7 @@ import { unableToRunReason } from './reason.ts'
 export type PlanStep = {
   readonly task: ClusterTask
   readonly entry: UnitEntry
-  /** For a step of the review phase, the unit whose review caused it. */
+  /** In the first phase, which checks whether scheduled units can stay: the unit whose check caused this step. */
   readonly cause: UnitEntry | undefined
 }
 
@@ -56,13 +56,14 @@ export function createDraft(model: ClusterModel) {
         visit(entry)
       })
     },
-    /** Marks the end of the review phase. */
+    /** Marks the end of the first planning phase, which unschedules the units that cannot stay on their machines. */
     endFirstPhase: (): void => {
       isFirstPhase = false
     },
     /**
-     * Merges the deferred unschedule tasks into the review phase's steps. A unit that an earlier plan left on a lost
-     * machine is pending, and is unscheduled only when it gets a new machine.
+     * Merges the deferred unschedule tasks into the steps of the first (eviction) phase. A unit that an earlier plan
+     * left on
+     * a lost machine is pending, and is unscheduled only when it gets a new machine.
      */
     withLateLeaves: (kept: readonly PlanStep[]): readonly PlanStep[] => {
       if (lateLeaves.length === 0) return kept

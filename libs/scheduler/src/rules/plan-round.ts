@@ -39,7 +39,7 @@ export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string 
   return unableToRunReason(entry.unit.name, id, { kind: 'machine-gone' })
 }
 
-/** The review phase for one unit: unschedules it if it cannot stay on its machine. */
+/** Checks one scheduled unit, and unschedules it if it cannot stay on its machine. */
 function reviewPlace(draft: Draft, entry: UnitEntry): void {
   const { model } = draft
   const reason = unscheduleReason(model, entry)
@@ -71,7 +71,10 @@ function displace(draft: Draft, machine: MachineEntry, name: string, reason: str
   model.dirty.review.add(displaced)
 }
 
-/** Applies fleet's `Replaces=` handling for one round, for `converge` under fleet's replacement policy. */
+/**
+ * Applies fleet 1.0's `Replaces=` handling for one round. `planUntilConverged` uses it under fleet's replacement
+ * policy.
+ */
 export function displaceReplacedUnits(draft: Draft): void {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
 }

@@ -42,7 +42,7 @@ const launchedReason = 'target state launched and unit not scheduled'
 export const scheduleReason = (targetState: string): string =>
   targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
 
-/** Not in fleet, which never moves a unit together with its `MachineOf=` peer. */
+/** The logged reason for moving a unit together with its `MachineOf=` peer. fleet never does that. */
 export const followReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
 
 /** Not in fleet, which never removes such a target key (trap 58). */

@@ -65,8 +65,8 @@ function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly Unit
 /** The least loaded other machine that fits the whole group, provided that no unit left behind loses a peer. */
 function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: MachineEntry): MachineEntry | undefined {
   for (const member of group) model.move(member, undefined)
-  // Without the group, another global unit may fit on `from` and displace a global unit that a remaining unit needs as
-  // its peer.
+  // Once the replaced unit and its dependents have left `from`, another global unit may fit there and displace a global
+  // unit that a remaining unit names in `MachineOf=`.
   const remainComplete = ![...from.units.members].some((entry) => missingPeer(model, entry, from) !== undefined)
   const fits = (machine: MachineEntry): boolean => machine !== from && takesAll(model, group, machine)
   const to = remainComplete ? model.machines.leastLoaded(group[0]?.shape.metadata, fits) : undefined

@@ -46,7 +46,9 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
   return `only root may start processes as another ${key.toLowerCase()}: take it out, or run the agent as root`
 }
 
-/** Like `accountProblem`, for a value that may contain specifiers such as `%u` or `%i`. */
+/**
+ * Creates a check of whether processes can run as a `User=` or `Group=` value, which may contain specifiers like `%i`.
+ */
 export const createAccountCheck =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {

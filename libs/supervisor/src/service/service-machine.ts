@@ -37,11 +37,11 @@ export type ServiceEvent =
   | { readonly type: 'tick' }
 
 export type ServiceEffect =
-  /** Answered by `spawned`, or by `exited` when it cannot be started. */
+  /** Spawn a command. The caller replies with a `spawned` event, or with `exited` if it cannot be started. */
   | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: CommandRef }
-  /** Answered by `signalled`. `everyone`: also processes that are neither main nor control. */
+  /** Send a signal; the caller replies with `signalled`. `everyone` includes processes other than main and control. */
   | { readonly type: 'kill'; readonly signal: number; readonly hangUp: boolean; readonly everyone: boolean }
-  /** Sends SIGKILL to the control process of the state before this step. */
+  /** Sends SIGKILL to the control process (such as `ExecReload=`) that was running before this transition. */
   | { readonly type: 'kill-control' }
   /** `RestartSec=` has elapsed; the caller responds with a `restart` event. */
   | { readonly type: 'restart-due' }
@@ -308,7 +308,7 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
   }
 }
 
-/** Goes on from SIGTERM to SIGKILL, or else leaves the signal state. Does nothing in other states. */
+/** Goes from a `…-sigterm` substate to `…-sigkill` if `SendSIGKILL=` allows, or else ends this phase of the stop. */
 function escalate(step: Step, result: ServiceResult): Step {
   const { subState } = step.state
   if (step.rules.sendSigkill && subState === 'stop-sigterm') return enterSignal(step, 'stop-sigkill', result)
@@ -321,7 +321,7 @@ function leaveSignal(step: Step, result: ServiceResult): Step {
   return step.state.subState.startsWith('stop') ? enterStopPost(step, result) : enterDead(step, result)
 }
 
-/** Leaves a signal state once both the main and the control process have exited. */
+/** Leaves a `…-sigterm` or `…-sigkill` substate once both the main and the control process have exited. */
 const leaveSignalIfGone = (step: Step, result: ServiceResult): Step =>
   step.state.mainCommand === undefined && step.state.controlCommand === undefined ? leaveSignal(step, result) : step
 

@@ -28,7 +28,7 @@ export type ServiceProcessesOptions = {
   readonly openJournal: () => number
   /** Writes a supervisor message to the unit's log, with a syslog priority. */
   readonly say: (message: string, priority: number) => void
-  /** Called once per `send` that changed the state, after all follow-up events are processed. */
+  /** Called after an event has changed the service's state, once all the events that it caused are processed too. */
   readonly onChange: (before: ServiceState) => void
   /** Called when `RestartSec=` has elapsed. */
   readonly onRestartDue: () => void

@@ -52,7 +52,7 @@ export const serviceStateSchema = v.object({
   mainExit: v.optional(exitSchema),
   /** The command that caused `result`, unless it is the first `ExecStart=`. */
   failedCommand: v.optional(v.object({ place: commandSchema, exit: exitSchema })),
-  /** Monotonic time at which a `tick` is due. */
+  /** The monotonic time at which the current timeout expires, and the state machine must get a `tick` event. */
   deadlineMs: optionalNumber,
   /** The monotonic time at which the service entered `running`. `RuntimeMaxSec=` counts from here, across reloads. */
   upSinceMs: optionalNumber,

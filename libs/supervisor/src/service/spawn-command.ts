@@ -83,11 +83,11 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
       const ended = new Promise<ProcessExit>((resolve) => {
         child.on('exit', (status, signal) => resolve(exitOf(status, signal)))
       })
-      // The missing PID reports the failure; the event would come too late.
+      // Ignore the `error` event: a failed spawn is detected synchronously, because `child.pid` is undefined.
       child.on('error', () => undefined)
       const { pid } = child
       if (pid === undefined) return failed(spawnExitCodes.exec, `${path} cannot be executed`)
-      // The process may have exited already. 0 matches no other process, and the `exit` event still reports the end.
+      // The process may have exited already. Start time 0 matches no other process, and the `exit` event still fires.
       const startTicks = readProcess(pid)?.startTicks ?? 0
       return { kind: 'running', pid, startTicks, command: basename(path), ended }
     } finally {

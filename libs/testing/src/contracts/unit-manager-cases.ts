@@ -515,7 +515,7 @@ export const contractCases: readonly ContractCase[] = [
         const before = await until(first, 'contract-outlive.service', 'running', isRunning)
         await using second = await open()
         const after = present((await second.list()).get('contract-outlive.service'))
-        // The job was queued through the first manager.
+        // `job` is left out of the comparison, because only the manager that queued the job knows it.
         const { job: _first, ...seen } = before
         const { job: _second, ...same } = after
         deepStrictEqual(same, seen)

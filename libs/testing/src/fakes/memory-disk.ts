@@ -8,7 +8,7 @@ import { WalError } from '@cluster/wal'
 
 /** A mutating call, as passed to `onOperation` before it runs. */
 export type DiskOperation = {
-  /** 1 for the first. */
+  /** The operation's sequence number, starting at 1. */
   readonly number: number
   readonly kind: 'create' | 'write' | 'sync' | 'rename' | 'unlink' | 'mkdir' | 'sync-directory'
   readonly path: string
@@ -37,7 +37,7 @@ export type Survival = {
   readonly ofName: (change: UnsyncedName, number: number) => boolean
 }
 
-/** Everything unflushed is there, or none of it. */
+/** Two policies for a power cut: all unflushed changes survive, or none does. */
 export const allSurvives: Survival = { ofWrite: (write) => [[0, write.lengthBytes]], ofName: () => true }
 export const nothingSurvives: Survival = { ofWrite: () => [], ofName: () => false }
 
@@ -130,7 +130,7 @@ function diskOf(image: Image): MemoryDisk {
       throw new DiskFailure(fault.code, `${kind} ${path}`)
     }
     if (fault?.kind === 'power-cut') {
-      // A flush or a directory sync that the power cut interrupts flushed nothing for certain.
+      // An fsync that the power cut interrupts has no effect; any other operation is still applied.
       if (kind !== 'sync' && kind !== 'sync-directory') change(lengthBytes)
       isOff = true
       throw new DiskFailure('EIO', 'the power is cut')
@@ -360,7 +360,7 @@ function afterCrash(image: Image, survival: Survival): Image {
   const fresh = new Map<Node, Node>()
   const after = new Map<string, Node>()
   for (const [path, node] of names) {
-    if (path !== '/' && names.get(posix.dirname(path))?.kind !== 'directory') continue // Its parent directory did not survive.
+    if (path !== '/' && names.get(posix.dirname(path))?.kind !== 'directory') continue // Drop a path whose parent directory did not survive the power cut.
     const content = share(contents.get(node) ?? node.durable)
     const copy = fresh.get(node) ?? {
       kind: node.kind,

@@ -5,7 +5,7 @@ import type { RaftSettings } from '@cluster/raft'
 export type Faults = {
   /** The initial number of members. */
   readonly founders: number
-  /** Fractions of all messages. */
+  /** Message fault rates, as fractions of all messages. */
   readonly lost: number
   readonly repeated: number
   /** The fraction that is replayed when the recipient is next elected or restarted. */

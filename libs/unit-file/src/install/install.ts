@@ -334,7 +334,7 @@ function apply(run: Run, info: InstallInfo): Applied {
     applyDependencies(run, info, 'wants'),
     applyDependencies(run, info, 'requires'),
   ]
-  // The first list that requests any symlink determines the result.
+  // Of the `Alias=`, `WantedBy=` and `RequiredBy=` results, the first that fails or requests a symlink is returned.
   return results.find((result) => !result.ok || result.value > 0) ?? ok(0)
 }
 

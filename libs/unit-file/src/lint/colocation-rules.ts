@@ -53,7 +53,10 @@ function* separated({ units }: LintedSet): Iterable<SetFinding> {
   const unitOf = (name: string): LintedUnit | undefined => byName.get(name) ?? byName.get(templateOf(name) ?? '')
   const groups = createGroups()
   const askedFor = new Map<string, FleetRequirements>()
-  /** A unit's requirements. The first call for a unit also joins it to the group of its peers. */
+  /**
+   * A unit's `[X-Fleet]` requirements. The first call also records that it shares a machine with its `MachineOf=`
+   * peers.
+   */
   const asks = (name: string, unit: LintedUnit): FleetRequirements =>
     getOrCreate(askedFor, name, () => {
       const asked = readRequirements(name, fleetOptionsOf(unit))
@@ -72,7 +75,7 @@ function* separated({ units }: LintedSet): Iterable<SetFinding> {
     if (needed === undefined || !hasFleetUnitType(need.loaded) || groups.areJoined(name, need.loaded)) continue
     const [mine, theirs] = [asks(name, unit), asks(need.loaded, needed)]
     if (theirs.global && isWithin(mine, theirs)) continue
-    // Join the two, so that mutual dependencies get only one finding and one fix.
+    // Treat the two units as co-located from now on, so that mutual dependencies get only one finding and one fix.
     groups.join(name, need.loaded)
     yield { id: 'UF119', ...need.at, ...wordsFor(unit, need, needed, mine, theirs) }
   }

@@ -167,7 +167,7 @@ export type FixedFiles = {
 /** One fix may enable another, so fixing runs in rounds. The limit ends fixes that undo each other. */
 const roundsMax = 10
 
-/** The limit on fixes per file and round. Files beyond the limits of a report are not fixed. */
+/** The limit on fixes per file and round. Files that exceed the size limits of `lintReport` are not fixed. */
 const fixesMax = 10_000
 
 /**

@@ -15,7 +15,7 @@ import { suggestWord } from './suggest-word.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
 import { allowedValuesOf, capabilityNames } from './value-words.ts'
 
-/** Faults that have the same finding for every type of value. */
+/** The lint IDs of value errors that are reported the same way for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
 
 /** The finding for an invalid value of each type. The default is UF025. */
@@ -43,7 +43,7 @@ function* badValues(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
     if (section === 'Install' || elsewhere.has(option.type) || (value === '' && (option.reset || option.list))) continue
     if (option.specifiers && unit.parts?.kind === 'template' && instanceSpecifiers.test(value)) continue
     for (const finding of parseAssignmentValue(assignment, unit).findings) {
-      // Other rules report these.
+      // Other lint rules report these kinds of findings.
       if (finding.kind === 'bad-specifier' || finding.kind === 'obsolete') continue
       yield complaintOf(assignment, finding)
     }

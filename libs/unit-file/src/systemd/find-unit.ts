@@ -160,8 +160,9 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
     const other = name === alias ? undefined : lookUp(targets, name)
     if (!other?.ok || baseName(other.value) === file) known.add(name)
   }
-  // An instance gets a name from its template, but that is the primary name only if the map knows it: not if the
-  // template is masked or the instance has its own file.
+  // An instance gets a name from its template, but that is the primary name only if the index of unit files has it: not
+  // if
+  // the template is masked or the instance has its own file.
   const names = new Set([...known].map((name) => withInstanceOf(name, unit.name)))
   return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }

@@ -28,7 +28,7 @@ const infinite = 18_446_744_073_709_551_615n
 
 const sizeLimits = /^Limit(?:AS|CORE|DATA|FSIZE|MEMLOCK|MSGQUEUE|RSS|STACK)$/
 
-/** A resource limit by its kind; infinity is larger than every number. */
+/** Parses the value of a `Limit…=` key in that resource's unit. Infinity is larger than every number. */
 function parseLimit(key: string, text: string): bigint | number | undefined {
   if (key === 'LimitNICE') {
     const number = parseInteger(text, { min: -20, max: 40 })

@@ -27,7 +27,10 @@ const rebootArgument = withSpecifiers((text) =>
 
 const urlWords = eachWord(quotedRawWords, (word) => word, invalidSyntax, specifierFinding)
 
-/** Elements of letters, digits, `-` and `_`, at least two; only those of a unique name begin with digits. */
+/**
+ * Whether this is a D-Bus name: two or more elements of letters, digits, `-` and `_`. Only in a unique name may they
+ * begin with digits.
+ */
 const isBusName = (name: string): boolean =>
   name.length <= 255 && /^(?::[\w-]+(?:\.[\w-]+)+|[A-Za-z_-][\w-]*(?:\.[A-Za-z_-][\w-]*)+)$/.test(name)
 

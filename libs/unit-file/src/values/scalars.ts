@@ -40,7 +40,7 @@ function readInteger(text: string): bigint | undefined {
   return sign === '-' ? -magnitude : magnitude
 }
 
-/** An unsigned 64 bit number, in the same spellings. */
+/** Parses an unsigned 64-bit number: decimal, hexadecimal, octal or binary. */
 export function parseUnsigned64(text: string): Result<bigint, NumberError> {
   const value = readInteger(text)
   if (value === undefined) return invalid
@@ -57,7 +57,7 @@ export const parseInt32 = (text: string): Result<number, NumberError> =>
 
 type TimeUnits = readonly (readonly [unit: string, length: bigint])[]
 
-/** The microseconds of each unit. The first spelling that matches counts, so longer ones come first. */
+/** The microseconds in each time unit. The first spelling that matches counts, so longer ones come first. */
 const timeUnits: TimeUnits = Object.entries({
   'seconds second sec s': 1_000_000n,
   'months month M': 2_629_800_000_000n,

@@ -88,7 +88,7 @@ export function singleValue(complaint: string, isValid: (value: string) => boole
 /** The message that most lists use for an unclosed quote or an invalid escape. */
 export const invalidSyntax = ({ value }: ValueInput): string => `Invalid syntax, ignoring: ${value}`
 
-/** The message that the other lists use for that. */
+/** The message that some list settings use instead of "Invalid syntax" for an unclosed quote or an invalid escape. */
 export const trailingGarbage = ({ key, value }: ValueInput): string => `Trailing garbage in ${key}, ignoring: ${value}`
 
 /** Builds a parser for a list, which checks each word separately and skips the invalid ones. */

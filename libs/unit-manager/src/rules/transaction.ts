@@ -75,7 +75,7 @@ export function planStart(
     }
     starts.add(unit)
     if (isRequired) required.add(unit)
-    // The requirements of a unit that is only wanted are not required by the transaction.
+    // The `Requires=` of a unit that is pulled in only by `Wants=` are optional for the transaction too.
     for (const other of relations.requires) waiting.push({ unit: other, isRequired })
     for (const other of relations.wants) waiting.push({ unit: other, isRequired: false })
   }
