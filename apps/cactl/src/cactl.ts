@@ -62,19 +62,19 @@ export const cactl: CommandLine<Context, typeof globalFlags> = {
       name: 'chain',
       section: 'Files',
       summary: 'Print the authority, and the certificate of a machine',
-      load: async () => (await import('./commands/chain.ts')).chain,
+      load: async () => (await import('./commands/chain.ts')).chainCommand,
     },
     {
       name: 'bundle',
       section: 'Files',
       summary: 'Print the certificate file for a server',
-      load: async () => (await import('./commands/chain.ts')).bundle,
+      load: async () => (await import('./commands/chain.ts')).caBundleCommand,
     },
     {
       name: 'export',
       section: 'Files',
       summary: 'Pack a certificate and its key',
-      load: async () => (await import('./commands/export.ts')).exportFiles,
+      load: async () => (await import('./commands/export.ts')).exportCommand,
     },
     {
       name: 'status',

@@ -9,12 +9,12 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import { Depot } from '@cluster/pki/files'
-import { createPassphrases, type Passphrases } from './passphrases.ts'
+import { createPassphrases, type PassphraseReader } from './passphrases.ts'
 
 export type Context = {
   readonly io: Io
   readonly depot: Depot
-  readonly passphrases: Passphrases
+  readonly passphrases: PassphraseReader
   readonly now: () => Date
 }
 
@@ -27,7 +27,7 @@ export const globalFlags = {
 }
 
 /** Declares a command. A usage error exits with 1, as in etcd-ca. */
-export const command = <F extends Flags = Record<never, never>>(
+export const cactlCommand = <F extends Flags = Record<never, never>>(
   declaration: CommandDeclaration<Context, F>,
 ): Command<Context> => defineCommand({ usageExitCode: 1, ...declaration })
 

@@ -1,9 +1,9 @@
 /** The entry point of cactl, which is also installed as etcd-ca. */
-import { ioOf, readPassword, runCommandLine } from '@cluster/cli'
+import { createProcessIo, readPassword, runCommandLine } from '@cluster/cli'
 import { cactl } from './cactl.ts'
 import { createCommandContext } from './context.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const ask = process.stdin.isTTY ? (question: string) => readPassword(question, io.stderr, process.stdin) : undefined
 const surroundings = { io, ask, now: () => new Date() }
 

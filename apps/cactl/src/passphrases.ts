@@ -8,7 +8,7 @@ import type { Io } from '@cluster/cli'
 import { PkiError } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 
-export type Passphrases = ReturnType<typeof createPassphrases>
+export type PassphraseReader = ReturnType<typeof createPassphrases>
 
 export function createPassphrases(file: string, env: Io['env'], ask?: (question: string) => Promise<string>) {
   const given = async (): Promise<string | undefined> =>

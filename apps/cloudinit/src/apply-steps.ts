@@ -1,9 +1,9 @@
 /** Applies a document's steps in order. A failed step does not stop the remaining ones. */
 import { rm } from 'node:fs/promises'
-import { describeStep, type Step } from '@cluster/cloud-config'
-import { type Change, type ChangeContext, planChange } from './change.ts'
+import { describeStep, type ProvisioningStep } from '@cluster/cloud-config'
+import { type HostChangeContext, type PlannedHostChange, planHostChange } from './change.ts'
 
-export type ApplyOptions = Omit<ChangeContext, 'hasChanged'> & {
+export type ApplyOptions = Omit<HostChangeContext, 'hasChanged'> & {
   /** Files that an earlier cloud-config wrote and this one does not. They are removed first. */
   readonly obsolete: readonly string[]
   /** Print the changes without making them. */
@@ -15,13 +15,13 @@ export type ApplyOptions = Omit<ChangeContext, 'hasChanged'> & {
 export type ApplyResult = { readonly changes: number; readonly failures: number }
 
 export async function applySteps(
-  steps: readonly Step[],
+  steps: readonly ProvisioningStep[],
   { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
 ): Promise<ApplyResult> {
   let [changes, failures, isUnread] = [0, 0, false]
   // Whether anything had changed before the first unit command. Starting one unit is no reason to restart another.
   let hasChanged: boolean | undefined
-  const attempt = async (what: string, find: () => Promise<Change | undefined>): Promise<void> => {
+  const attempt = async (what: string, find: () => Promise<PlannedHostChange | undefined>): Promise<void> => {
     try {
       const change = await find()
       if (change === undefined) return
@@ -51,7 +51,7 @@ export async function applySteps(
   for (const step of steps) {
     if (step.kind === 'reload-systemd' || step.kind === 'command-unit') await reload()
     if (step.kind === 'command-unit') hasChanged ??= changes > 0
-    await attempt(describeStep(step), () => planChange(step, { ...surroundings, hasChanged: hasChanged === true }))
+    await attempt(describeStep(step), () => planHostChange(step, { ...surroundings, hasChanged: hasChanged === true }))
   }
   await reload()
   return { changes, failures }

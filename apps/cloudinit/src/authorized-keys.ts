@@ -1,12 +1,12 @@
 /** Merges a document's SSH keys into a user's existing `authorized_keys`. */
 
 import * as v from 'valibot'
-import { linesOf } from './diff-lines.ts'
+import { splitLines } from './diff-lines.ts'
 
 /** Returns `authorized_keys` with the keys under this label replaced. All other lines are kept. */
 export function replaceAuthorizedKeys(before: string, label: string, keys: readonly string[]): string {
   const [begin, end] = [`# Written by cloudinit, and replaced at its next run: ${label}`, `# End of ${label}`]
-  const lines = [...linesOf(before)]
+  const lines = [...splitLines(before)]
   const from = lines.indexOf(begin)
   const to = lines.indexOf(end, from)
   const own = [begin, ...keys, end]

@@ -6,14 +6,14 @@ import { createHash } from 'node:crypto'
 import { lstatSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import type { Step, WriteFile } from '@cluster/cloud-config'
+import type { ProvisioningStep, WriteFileStep } from '@cluster/cloud-config'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import { parseKeyListing, replaceAuthorizedKeys } from './authorized-keys.ts'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
 
-export type Change = {
+export type PlannedHostChange = {
   /** The diff that is shown to the user. */
   readonly details?: readonly string[]
   /** Whether the change needs a `systemctl daemon-reload`. */
@@ -21,7 +21,7 @@ export type Change = {
   readonly make: () => Promise<unknown>
 }
 
-export type ChangeContext = {
+export type HostChangeContext = {
   /** Prefix of all file paths; empty for the real root. */
   readonly root: string
   readonly run: RunProgram
@@ -34,10 +34,10 @@ export type ChangeContext = {
 }
 
 /** Returns the change that a step needs, or `undefined` if there is none. @throws if the step cannot be applied */
-export async function planChange(
-  step: Step,
-  { root, run, get, workspace, hasChanged }: ChangeContext,
-): Promise<Change | undefined> {
+export async function planHostChange(
+  step: ProvisioningStep,
+  { root, run, get, workspace, hasChanged }: HostChangeContext,
+): Promise<PlannedHostChange | undefined> {
   const must = succeeding(run)
   switch (step.kind) {
     case 'set-hostname': {
@@ -125,7 +125,7 @@ async function authorize(
   { user, label }: { readonly user: string; readonly label: string },
   keys: readonly string[],
   run: RunProgram,
-): Promise<Change | undefined> {
+): Promise<PlannedHostChange | undefined> {
   const must = succeeding(run)
   const as = async (script: string, input?: string): Promise<string> => {
     const home = (await must(['getent', 'passwd', user])).split(':')[5] ?? ''
@@ -140,7 +140,7 @@ async function authorize(
   return { details: diffLines(before, text), make: () => as(script, text) }
 }
 
-async function write(step: WriteFile, file: string, run: RunProgram): Promise<Change | undefined> {
+async function write(step: WriteFileStep, file: string, run: RunProgram): Promise<PlannedHostChange | undefined> {
   const { path, text, mode, owner } = step
   const bytes = encodeText(text)
   refuseLinksOfOthers(dirname(file))

@@ -5,8 +5,8 @@ import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
 import {
   type Addresses,
-  addressNames,
-  addressVariable,
+  addressEnvVariable,
+  addressPlaceholders,
   type CloudConfigFinding,
   planCloudConfig,
 } from '@cluster/cloud-config'
@@ -169,8 +169,8 @@ async function firstAvailableSource(
 /** Precedence of addresses: the platform's metadata, then the process environment, then /etc/environment. */
 function addressesOf(platform: Addresses = {}, env: Io['env'], environment: string): Addresses {
   return Object.fromEntries(
-    addressNames.flatMap((name) => {
-      const variable = addressVariable(name)
+    addressPlaceholders.flatMap((name) => {
+      const variable = addressEnvVariable(name)
       const [, line] = new RegExp(`^${variable}="?([^"\\n]*)"?$`, 'm').exec(environment) ?? []
       const address = platform[name] || env[variable] || line
       return address === undefined || address === '' ? [] : [[name, address]]

@@ -1,6 +1,6 @@
 /** A simple diff: everything from the first to the last differing line, as `- ` and `+ ` lines. */
 export function diffLines(before: string, after: string): readonly string[] {
-  const [old, next] = [linesOf(before), linesOf(after)]
+  const [old, next] = [splitLines(before), splitLines(after)]
   let from = 0
   while (from < old.length && from < next.length && old[from] === next[from]) from += 1
   let same = 0
@@ -11,4 +11,4 @@ export function diffLines(before: string, after: string): readonly string[] {
   ]
 }
 
-export const linesOf = (text: string): readonly string[] => (text === '' ? [] : text.replace(/\n$/, '').split('\n'))
+export const splitLines = (text: string): readonly string[] => (text === '' ? [] : text.replace(/\n$/, '').split('\n'))

@@ -2,23 +2,23 @@
 import {
   booleanFlag,
   builtInFlags,
+  createInvocation,
   describeFlagError,
   flagName,
   goSyntax,
-  invocationOf,
   parseFlags,
   stringFlag,
 } from '@cluster/cli'
 import {
+  createConfigDriveSource,
+  createDigitalOceanSource,
+  createEc2Source,
+  createFileSource,
+  createGceSource,
+  createKernelCmdlineSource,
+  createPacketSource,
+  createUrlSource,
   type DataSource,
-  fromConfigDrive,
-  fromDigitalOcean,
-  fromEc2,
-  fromFile,
-  fromGce,
-  fromKernel,
-  fromPacket,
-  fromUrl,
 } from './sources.ts'
 
 const flags = {
@@ -50,24 +50,24 @@ const flags = {
   help: builtInFlags.help,
 }
 
-export const summary = 'Sets up this machine as a #cloud-config document says'
+export const programSummary = 'Sets up this machine as a #cloud-config document says'
 
 /** The rows of the help and manual pages. Of several sources, the first available one is used. */
-export const flagTexts: readonly (readonly [flag: string, about: string])[] = Object.entries(flags)
+export const flagHelpRows: readonly (readonly [flag: string, about: string])[] = Object.entries(flags)
   .filter(([, { hidden }]) => hidden !== true)
   .map(([key, { isSwitch, placeholder, help: about, defaultText }]) => [
     `--${flagName(key)}${isSwitch ? '' : `=${placeholder}`}`,
     isSwitch || defaultText === '' ? about : `${about} (${defaultText})`,
   ])
 
-export const help = `${summary}.
+export const help = `${programSummary}.
 
 Usage: cloudinit [--dry-run | --validate] SOURCE...
 
   cloudinit --dry-run --from-file=/etc/cloud-config.yaml   show what would change
   cloudinit --from-file=/etc/cloud-config.yaml             change it; a second time does nothing
 
-${flagTexts.map(([flag, about]) => `  ${flag.padEnd(34)} ${about}\n`).join('')}
+${flagHelpRows.map(([flag, about]) => `  ${flag.padEnd(34)} ${about}\n`).join('')}
 Exit codes: 0 done, 1 something failed, 2 wrong usage.
 `
 
@@ -88,10 +88,10 @@ const isWebAddress = (text: string): boolean => {
 const metadataService = 'http://169.254.169.254/'
 
 const oems: Readonly<Record<string, readonly DataSource[]>> = {
-  'ec2-compat': [fromEc2(metadataService), fromConfigDrive('/media/configdrive')],
-  gce: [fromGce('http://metadata.google.internal/')],
-  digitalocean: [fromDigitalOcean(metadataService)],
-  packet: [fromPacket('https://metadata.packet.net/')],
+  'ec2-compat': [createEc2Source(metadataService), createConfigDriveSource('/media/configdrive')],
+  gce: [createGceSource('http://metadata.google.internal/')],
+  digitalocean: [createDigitalOceanSource(metadataService)],
+  packet: [createPacketSource('https://metadata.packet.net/')],
 }
 
 export type Settings = {
@@ -106,7 +106,7 @@ export type Settings = {
 export function readFlags(argv: readonly string[], kernelCommandLine: () => string): Settings {
   const parsed = parseFlags(flags, argv, goSyntax)
   if (!parsed.ok) throw new Error(describeFlagError(parsed.error).message)
-  const { flags: values, given, args } = invocationOf(flags, parsed.value)
+  const { flags: values, given, args } = createInvocation(flags, parsed.value)
   if (args.length > 0) throw new Error(`cloudinit takes only flags, not ${JSON.stringify(args[0])}`)
   for (const key of flagsWithAddress) {
     // The message omits the address, which may contain a password.
@@ -127,15 +127,15 @@ export function readFlags(argv: readonly string[], kernelCommandLine: () => stri
   ] as const
   return {
     sources: [
-      ...from('fromFile', fromFile),
-      ...from('fromUrl', fromUrl),
-      ...from('fromConfigdrive', fromConfigDrive),
-      ...from('fromEc2Metadata', fromEc2),
-      ...(values.fromMetadataService ? [fromEc2(metadataService)] : []),
-      ...from('fromGceMetadata', fromGce),
-      ...from('fromDigitaloceanMetadata', fromDigitalOcean),
-      ...from('fromPacketMetadata', fromPacket),
-      ...(values.fromProcCmdline ? [fromKernel(kernelCommandLine())] : []),
+      ...from('fromFile', createFileSource),
+      ...from('fromUrl', createUrlSource),
+      ...from('fromConfigdrive', createConfigDriveSource),
+      ...from('fromEc2Metadata', createEc2Source),
+      ...(values.fromMetadataService ? [createEc2Source(metadataService)] : []),
+      ...from('fromGceMetadata', createGceSource),
+      ...from('fromDigitaloceanMetadata', createDigitalOceanSource),
+      ...from('fromPacketMetadata', createPacketSource),
+      ...(values.fromProcCmdline ? [createKernelCmdlineSource(kernelCommandLine())] : []),
       ...oem,
     ],
     workspace: values.workspace,

@@ -1,18 +1,24 @@
 /**
  * Completes a document's steps with the implicit ones: creating the user `core`, and applying the platform's metadata.
  */
-import type { CloudConfig, Step } from '@cluster/cloud-config'
+import type { CloudConfig, ProvisioningStep } from '@cluster/cloud-config'
 import type { UserData } from './sources.ts'
 
-export type StepsInput = {
-  readonly steps: readonly Step[]
+export type ImplicitStepsInput = {
+  readonly steps: readonly ProvisioningStep[]
   readonly config: CloudConfig
   readonly metadata: Pick<UserData, 'hostname' | 'keys'>
   readonly users: ReadonlySet<string>
   readonly keyLabel: string
 }
 
-export function withImplicitSteps({ steps, config, metadata, users, keyLabel }: StepsInput): readonly Step[] {
+export function withImplicitSteps({
+  steps,
+  config,
+  metadata,
+  users,
+  keyLabel,
+}: ImplicitStepsInput): readonly ProvisioningStep[] {
   const { hostname, keys = [] } = metadata
   const named = [...joinKeysOfCore(steps, keyLabel, keys)]
   if (config.hostname === undefined && hostname !== undefined) named.unshift({ kind: 'set-hostname', hostname })
@@ -25,8 +31,12 @@ export function withImplicitSteps({ steps, config, metadata, users, keyLabel }: 
  * Merges all steps that add SSH keys for the user `core` under one label into a single step, placed after the user is
  * created. A step replaces the `authorized_keys` lines with its label, so two steps would undo each other on every run.
  */
-function joinKeysOfCore(steps: readonly Step[], label: string, fromPlatform: readonly string[]): readonly Step[] {
-  const others: Step[] = []
+function joinKeysOfCore(
+  steps: readonly ProvisioningStep[],
+  label: string,
+  fromPlatform: readonly string[],
+): readonly ProvisioningStep[] {
+  const others: ProvisioningStep[] = []
   const keys: string[] = []
   for (const step of steps) {
     if (step.kind === 'authorize-keys' && step.user === 'core' && step.label === label) keys.push(...step.keys)
@@ -38,11 +48,11 @@ function joinKeysOfCore(steps: readonly Step[], label: string, fromPlatform: rea
   return others.toSpliced(whenAdded, 0, { kind: 'authorize-keys', user: 'core', label, keys: [...new Set(keys)] })
 }
 
-const needsCore = (step: Step): boolean =>
+const needsCore = (step: ProvisioningStep): boolean =>
   (step.kind === 'write-file' && /^core(?::|$)/.test(step.owner ?? '')) ||
   ((step.kind === 'authorize-keys' || step.kind === 'import-keys') && step.user === 'core')
 
-const addCore: Step = {
+const addCore: ProvisioningStep = {
   kind: 'add-user',
   user: 'core',
   arguments: ['--password', '*', '--create-home', '--shell', '/bin/bash', 'core'],

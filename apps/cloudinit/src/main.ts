@@ -1,5 +1,5 @@
 /** Entry point of cloudinit and coreos-cloudinit: connects the program to the real process. */
-import { ioOf } from '@cluster/cli'
+import { createProcessIo } from '@cluster/cli'
 import { systemClock } from '@cluster/prelude/system'
 import { runCloudinit } from './cloudinit.ts'
 import { runProgram } from './host.ts'
@@ -9,7 +9,13 @@ for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => inte
 // New directories must be world-readable, whatever the caller's umask is.
 process.umask(0o022)
 
-const input = { io: ioOf(process), clock: systemClock, signal: interruption.signal, run: runProgram, root: '' }
+const input = {
+  io: createProcessIo(process),
+  clock: systemClock,
+  signal: interruption.signal,
+  run: runProgram,
+  root: '',
+}
 
 // No top-level await: the program is bundled as CommonJS. The exit code is set, not forced, so that output is flushed.
 void runCloudinit(process.argv.slice(2), input).then((exitCode) => {

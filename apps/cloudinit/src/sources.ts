@@ -57,18 +57,18 @@ function parseMetadata<Schema extends v.GenericSchema>(schema: Schema, bytes = n
 
 const slashed = (url: string): string => (url.endsWith('/') ? url : `${url}/`)
 
-export const fromFile = (path: string): DataSource => ({
+export const createFileSource = (path: string): DataSource => ({
   name: `file ${path}`,
   isLocal: true,
   fetch: async () => (existsSync(path) ? { document: readFileSync(path) } : undefined),
 })
 
-export const fromUrl = (url: string): DataSource => ({
+export const createUrlSource = (url: string): DataSource => ({
   name: url,
   fetch: async (get) => ({ document: (await get(url, { isRequired: true })) ?? nothing }),
 })
 
-export const fromConfigDrive = (drive: string): DataSource => ({
+export const createConfigDriveSource = (drive: string): DataSource => ({
   name: `config drive ${drive}`,
   fetch: async () => {
     const folder = `${drive}/openstack/latest`
@@ -80,7 +80,7 @@ export const fromConfigDrive = (drive: string): DataSource => ({
   },
 })
 
-export const fromEc2 = (url: string): DataSource => ({
+export const createEc2Source = (url: string): DataSource => ({
   name: `EC2 metadata ${url}`,
   fetch: async (get) => {
     const base = `${slashed(url)}2009-04-04/`
@@ -99,7 +99,7 @@ export const fromEc2 = (url: string): DataSource => ({
   },
 })
 
-export const fromGce = (url: string): DataSource => ({
+export const createGceSource = (url: string): DataSource => ({
   name: `GCE metadata ${url}`,
   fetch: async (get) => {
     const base = `${slashed(url)}computeMetadata/v1/instance/`
@@ -116,7 +116,7 @@ export const fromGce = (url: string): DataSource => ({
   },
 })
 
-export const fromDigitalOcean = (url: string): DataSource => ({
+export const createDigitalOceanSource = (url: string): DataSource => ({
   name: `DigitalOcean metadata ${url}`,
   fetch: async (get) => {
     const known = parseMetadata(digitalOceanMetadata, await get(`${slashed(url)}metadata/v1.json`))
@@ -136,7 +136,7 @@ export const fromDigitalOcean = (url: string): DataSource => ({
   },
 })
 
-export const fromPacket = (url: string): DataSource => ({
+export const createPacketSource = (url: string): DataSource => ({
   name: `Packet metadata ${url}`,
   fetch: async (get) => {
     const { hostname, ssh_keys: keys, network } = parseMetadata(packetMetadata, await get(`${slashed(url)}metadata`))
@@ -157,12 +157,12 @@ export const fromPacket = (url: string): DataSource => ({
 })
 
 /** The source at the URL in `cloud-config-url=` on the kernel command line. */
-export const fromKernel = (commandLine: string): DataSource => ({
+export const createKernelCmdlineSource = (commandLine: string): DataSource => ({
   name: 'kernel command line',
   isLocal: true,
   fetch: async (get) => {
     const words = [...commandLine.matchAll(/(?:^|\s)cloud[-_]config[-_]url=(\S+)/g)]
     const url = words.at(-1)?.[1]
-    return url === undefined ? undefined : await fromUrl(url).fetch(get)
+    return url === undefined ? undefined : await createUrlSource(url).fetch(get)
   },
 })

@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import type { Step } from '@cluster/cloud-config'
+import type { ProvisioningStep } from '@cluster/cloud-config'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import * as v from 'valibot'
 
-export type Directories = { readonly root: string; readonly workspace: string }
+export type RootAndWorkspace = { readonly root: string; readonly workspace: string }
 
 /** For each source, the hash of each written file by path. A damaged part counts as empty, so nothing is removed. */
 const writtenFiles = v.pipe(
@@ -25,9 +25,9 @@ const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes)
 
 /** Returns the files that an earlier run with the same source wrote and that are no longer wanted. */
 export function obsoleteFiles(
-  { root, workspace }: Directories,
+  { root, workspace }: RootAndWorkspace,
   source: string,
-  steps: readonly Step[],
+  steps: readonly ProvisioningStep[],
 ): readonly string[] {
   const wanted = new Set(steps.flatMap((step) => (step.kind === 'write-file' ? [step.path] : [])))
   return Object.entries(readNotes(workspace)[source] ?? {})
@@ -40,7 +40,11 @@ export function obsoleteFiles(
 /**
  * Records the files that the steps write. Only root can read the record, because the source URL may contain a password.
  */
-export async function recordWrittenFiles(workspace: string, source: string, steps: readonly Step[]): Promise<void> {
+export async function recordWrittenFiles(
+  workspace: string,
+  source: string,
+  steps: readonly ProvisioningStep[],
+): Promise<void> {
   const written = steps.flatMap((step) =>
     step.kind === 'write-file' && isOurs(step.path) ? [[step.path, hashOf(encodeText(step.text))] as const] : [],
   )

@@ -4,12 +4,12 @@ import { resolve } from 'node:path'
 import { createHttpClient, readJson } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
-import type { NetworkFile } from './config.ts'
+import type { NetworkSubnetFile } from './config.ts'
 import { FlanneldError } from './errors.ts'
-import { socketPathOf } from './socket-path.ts'
+import { controlSocketPath } from './socket-path.ts'
 
 /** Whether a daemon answers on the control socket. */
-export async function isDaemonRunning(networks: readonly NetworkFile[], signal: AbortSignal): Promise<boolean> {
+export async function isDaemonRunning(networks: readonly NetworkSubnetFile[], signal: AbortSignal): Promise<boolean> {
   try {
     await queryDaemon(networks, '/v1/status', signal)
     return true
@@ -25,11 +25,11 @@ export async function isDaemonRunning(networks: readonly NetworkFile[], signal: 
  * @throws FlanneldError `flanneld/not-running`, `flanneld/no-permission`, `flanneld/bad-answer`
  */
 export async function queryDaemon(
-  networks: readonly NetworkFile[],
+  networks: readonly NetworkSubnetFile[],
   path: string,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const socket = resolve(socketPathOf(networks))
+  const socket = resolve(controlSocketPath(networks))
   const client = createHttpClient()
   try {
     const response = await client.fetch({ url: `http://flanneld${path}`, socketPath: socket, signal })

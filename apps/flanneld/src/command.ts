@@ -1,17 +1,17 @@
 /** The context that flanneld's commands receive. */
 import type { FlagSetting, Io } from '@cluster/cli'
-import type { NetworkFile, StoreConfig } from './config.ts'
-import type { MachinePorts } from './machine-ports.ts'
+import type { NetworkSubnetFile, StoreConfig } from './config.ts'
+import type { HostAdapters } from './machine-ports.ts'
 
-export type Context = {
+export type FlanneldCommandContext = {
   readonly io: Io
   /** The networks that the global flags and their variables select. */
-  readonly networks: readonly NetworkFile[]
+  readonly networks: readonly NetworkSubnetFile[]
   readonly store: StoreConfig
   /** The global flags that were set, by their key in the daemon's flag table. */
   readonly globals: ReadonlyMap<string, FlagSetting>
   /** Direct access to the store and the kernel, used when no daemon is running. */
-  readonly machine: MachinePorts
+  readonly machine: HostAdapters
   /** Fires at the first interrupt. */
   readonly signal: AbortSignal
 }

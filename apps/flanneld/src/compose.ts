@@ -5,24 +5,24 @@
 
 import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
+import { createProcessMetrics, createSystemdNotifier, type DaemonContext } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions, runNetworks } from '@cluster/flannel'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError, type Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import type { FlanneldConfig, NetworkFile } from './config.ts'
+import type { FlanneldConfig, NetworkSubnetFile } from './config.ts'
 import { connectStore } from './connect-store.ts'
-import { type ControlOptions, controlHandler, healthHandler } from './control.ts'
+import { type ControlHandlerOptions, createControlHandler, createHealthHandler } from './control.ts'
 import { FlanneldError } from './errors.ts'
-import { createFindExternal } from './external.ts'
-import { originalMessages } from './flannel-messages.ts'
-import { openMachineKernel } from './machine-kernel.ts'
+import { createInterfaceFinder } from './external.ts'
+import { upstreamLogMessages } from './flannel-messages.ts'
+import { openHostKernelAdapter } from './machine-kernel.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
-import { socketPathOf } from './socket-path.ts'
-import { apiVersionFileOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
+import { controlSocketPath } from './socket-path.ts'
+import { createDiskSubnetFile, createEtcdApiVersionFile, readPreviousSubnet } from './subnet-file.ts'
 
 /** The process's environment and identity. */
-export type ProcessInput = {
+export type ProcessEnvironment = {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly pid: number
   /** The directory of the program's bundled files. */
@@ -38,50 +38,55 @@ export type ProcessInput = {
 export async function runFlanneld(
   config: FlanneldConfig,
   { signal, onClose }: DaemonContext,
-  process: ProcessInput,
+  process: ProcessEnvironment,
   log: Logger,
 ): Promise<void> {
   const { networks, store } = config
   await refuseSecondDaemon(networks)
   const metrics = await createProcessMetrics()
-  const kv = await connectStore(store, log, apiVersionFileOf(networks))
+  const kv = await connectStore(store, log, createEtcdApiVersionFile(networks))
   onClose('store', async () => kv[Symbol.asyncDispose]())
   const kernels = await Promise.all(
     networks.map(async (network) => {
-      const kernel = await openMachineKernel(config)
+      const kernel = await openHostKernelAdapter(config)
       onClose('kernel', async () => kernel[Symbol.asyncDispose]())
       return { network, kernel }
     }),
   )
-  log.info(`Created subnet manager: Etcd Local Manager with Previous Subnet: ${await previousSubnet(networks)}`)
+  log.info(`Created subnet manager: Etcd Local Manager with Previous Subnet: ${await readPreviousSubnet(networks)}`)
   log.info('Installing signal handlers')
   const shared = {
     kv,
     prefix: store.prefix,
     openUdpTunnel: lazyUdpTunnel(process.programFolder),
-    findExternal: createFindExternal(config, log),
+    findExternal: createInterfaceFinder(config, log),
     storeAddresses: kv.addresses,
     storeApi: kv.api,
-    config: serviceConfig(config),
+    config: toFlannelConfig(config),
     messages:
-      config.logForm === 'glog' ? originalMessages(networks.map((one) => one.subnetFile).join(', ')) : undefined,
+      config.logForm === 'glog' ? upstreamLogMessages(networks.map((one) => one.subnetFile).join(', ')) : undefined,
     log,
     meter: metrics.meter,
   } satisfies Omit<FlannelOptions, 'subnetFile' | 'kernel'>
   const services = kernels.map(({ network, kernel }) =>
-    createFlannel({ ...shared, name: network.name, kernel, subnetFile: subnetFileOf(network) }),
+    createFlannel({ ...shared, name: network.name, kernel, subnetFile: createDiskSubnetFile(network) }),
   )
 
   const handled = { services, metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }) }
   if (config.health !== undefined) {
     const { serve } = await import('@cluster/http')
     log.info(`Start healthz server on ${config.health.host}:${config.health.port}`)
-    const listener = await serve(healthHandler(handled), { listen: { kind: 'tcp', ...config.health }, log })
+    const listener = await serve(createHealthHandler(handled), { listen: { kind: 'tcp', ...config.health }, log })
     onClose('health', () => listener.close(200))
   }
   await openControl(networks, handled, onClose, log)
 
-  const notifier = createNotifier({ environment: process.environment, pid: process.pid, clock: systemClock, log })
+  const notifier = createSystemdNotifier({
+    environment: process.environment,
+    pid: process.pid,
+    clock: systemClock,
+    log,
+  })
   const alive = notifier.keepAlive(signal)
   signal.addEventListener('abort', () => void notifier.stopping(), { once: true })
   void Promise.all(services.map((service) => service.ready(signal))).then((ready) =>
@@ -98,7 +103,7 @@ export async function runFlanneld(
 }
 
 /** Extracts the overlay service's options, which `createFlannel` takes, from the daemon's configuration. */
-export const serviceConfig = (config: FlanneldConfig): NonNullable<FlannelOptions['config']> => ({
+export const toFlannelConfig = (config: FlanneldConfig): NonNullable<FlannelOptions['config']> => ({
   masquerade: config.isMasquerading,
   forward: config.isForwarding,
   renewMarginMinutes: config.renewMarginSeconds / 60,
@@ -118,16 +123,16 @@ const lazyUdpTunnel =
 
 /** Opens the control socket for the commands. The overlay works without it, so a failure is only a warning. */
 async function openControl(
-  networks: readonly NetworkFile[],
-  handled: ControlOptions,
+  networks: readonly NetworkSubnetFile[],
+  handled: ControlHandlerOptions,
   onClose: DaemonContext['onClose'],
   log: Logger,
 ): Promise<void> {
   const { serve } = await import('@cluster/http')
-  const path = resolve(socketPathOf(networks))
+  const path = resolve(controlSocketPath(networks))
   try {
     ensureDirectory(dirname(path), 0o755)
-    const listener = await serve(controlHandler(handled), { listen: { kind: 'unix', path, mode: 0o600 }, log })
+    const listener = await serve(createControlHandler(handled), { listen: { kind: 'unix', path, mode: 0o600 }, log })
     onClose('control socket', async () => {
       await listener.close(200)
       await rm(path, { force: true })

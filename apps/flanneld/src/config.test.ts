@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { configOf, type FlanneldConfig } from './config.ts'
+import { buildFlanneldConfig, type FlanneldConfig } from './config.ts'
 import { readFlags } from './flags.ts'
 
 function config(argv: readonly string[], environment: Record<string, string> = {}): FlanneldConfig {
   const outcome = readFlags(argv, environment, [], '')
   if (outcome.kind !== 'run') throw new Error(JSON.stringify(outcome))
-  return configOf(outcome.settings)
+  return buildFlanneldConfig(outcome.settings)
 }
 
 it("has flannel's defaults", () => {

@@ -4,18 +4,18 @@ import { flagName } from '@cluster/cli'
 import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
 import { usageError } from './errors.ts'
 import type { flags } from './flag-table.ts'
-import type { Settings } from './flags.ts'
+import type { FlanneldFlagValues } from './flags.ts'
 
 /** The store's endpoints and credentials. */
-export type StoreConfig = ReturnType<typeof storeConfigOf>
+export type StoreConfig = ReturnType<typeof buildStoreConfig>
 
 /** A network in the store, and its subnet file. `name` is absent in single-network mode. */
-export type NetworkFile = { readonly name?: string; readonly subnetFile: string }
+export type NetworkSubnetFile = { readonly name?: string; readonly subnetFile: string }
 
-export type FlanneldConfig = ReturnType<typeof configOf>
+export type FlanneldConfig = ReturnType<typeof buildFlanneldConfig>
 
 /** Builds the configuration. @throws FlanneldError `flanneld/usage` for the first invalid setting */
-export function configOf(settings: Settings) {
+export function buildFlanneldConfig(settings: FlanneldFlagValues) {
   const { values } = settings
   const inRange = (name: 'iptablesResync' | 'ifaceWait' | 'healthzPort', min: number, max: number): number => {
     if (values[name] >= min && values[name] <= max) return values[name]
@@ -39,8 +39,8 @@ export function configOf(settings: Settings) {
     filter: oneOf('filter', ['auto', 'nft', 'iptables']),
     logForm: oneOf('logFormat', ['glog', 'text', 'json', 'journal']),
     onLeaseLost: oneOf('leaseLost', ['exit', 'reallocate']),
-    networks: networkFilesOf(settings),
-    store: storeConfigOf(settings),
+    networks: listNetworkSubnetFiles(settings),
+    store: buildStoreConfig(settings),
     external: {
       names: filled(values.iface),
       patterns: filled(values.ifaceRegex),
@@ -61,7 +61,7 @@ export function configOf(settings: Settings) {
   }
 }
 
-function publicIpOf(settings: Settings): Ip4 | undefined {
+function publicIpOf(settings: FlanneldFlagValues): Ip4 | undefined {
   const text = settings.values.publicIp
   const publicIp = parseIp4(text)
   if (text === '' || publicIp !== undefined) return publicIp
@@ -70,7 +70,7 @@ function publicIpOf(settings: Settings): Ip4 | undefined {
 }
 
 /** Names the flag or environment variable that set a value, for error messages. */
-function placeOf({ sources }: Settings, name: keyof typeof flags): string {
+function placeOf({ sources }: FlanneldFlagValues, name: keyof typeof flags): string {
   const source = sources[name]
   return source.kind === 'environment' ? source.variable : `--${flagName(name)}`
 }
@@ -78,8 +78,8 @@ function placeOf({ sources }: Settings, name: keyof typeof flags): string {
 /** Drops empty names: a unit file passes `--iface=` when its variable is unset. */
 const filled = (texts: readonly string[]): readonly string[] => texts.filter((text) => text !== '')
 
-/** Returns the selected networks, each with its subnet file. Throws as `configOf`. */
-export function networkFilesOf(settings: Settings): readonly NetworkFile[] {
+/** Returns the selected networks, each with its subnet file. Throws as `buildFlanneldConfig`. */
+export function listNetworkSubnetFiles(settings: FlanneldFlagValues): readonly NetworkSubnetFile[] {
   const { values } = settings
   const [names, place] = [filled(values.networks), placeOf(settings, 'networks')]
   if (names.length === 0) return [{ subnetFile: values.subnetFile }]
@@ -94,8 +94,8 @@ export function networkFilesOf(settings: Settings): readonly NetworkFile[] {
   return names.map((name) => ({ name, subnetFile: `${folder}/${name}.env` }))
 }
 
-/** Builds the store's part of the configuration. Throws as `configOf`. */
-export function storeConfigOf(settings: Settings) {
+/** Builds the store's part of the configuration. Throws as `buildFlanneldConfig`. */
+export function buildStoreConfig(settings: FlanneldFlagValues) {
   const { values } = settings
   const username = unlessEmpty(values.etcdUsername)
   const [password, passwordFile] = [values.etcdPassword, unlessEmpty(values.etcdPasswordFile)]
@@ -123,7 +123,7 @@ export function storeConfigOf(settings: Settings) {
   return { endpoints, prefix, tls, username, password, passwordFile }
 }
 
-function warningsOf(settings: Settings): readonly string[] {
+function warningsOf(settings: FlanneldFlagValues): readonly string[] {
   const publicIp = publicIpOf(settings)
   const { values } = settings
   const isTlsGiven = `${values.etcdKeyfile}${values.etcdCertfile}${values.etcdCafile}` !== ''

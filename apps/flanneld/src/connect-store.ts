@@ -1,7 +1,7 @@
 /** Creates the store client from the configuration: TLS files, password and endpoints. */
 import { readFile } from 'node:fs/promises'
-import { followTlsFiles, machineCrlFile } from '@cluster/http'
-import { type ApiVersionFile, connectEtcd, type EtcdStore } from '@cluster/kv-client'
+import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
+import { connectEtcd, type EtcdApiVersionFile, type EtcdStore } from '@cluster/kv-client'
 import type { Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { StoreConfig } from './config.ts'
@@ -13,9 +13,9 @@ import { FlanneldError } from './errors.ts'
  *
  * @throws FlanneldError `flanneld/password-file`
  */
-export async function connectStore(config: StoreConfig, log: Logger, memory?: ApiVersionFile): Promise<EtcdStore> {
-  const files = { ...config.tls, crlFile: config.tls.crlFile ?? machineCrlFile(config.tls.caFile) }
-  const [tls, password] = await Promise.all([followTlsFiles(files), passwordOf(config)])
+export async function connectStore(config: StoreConfig, log: Logger, memory?: EtcdApiVersionFile): Promise<EtcdStore> {
+  const files = { ...config.tls, crlFile: config.tls.crlFile ?? defaultCrlFileForCa(config.tls.caFile) }
+  const [tls, password] = await Promise.all([readReloadableTlsFiles(files), passwordOf(config)])
   const { endpoints, username } = config
   return connectEtcd({ endpoints, memory, username, password, tls, clock: systemClock, random: systemRandom, log })
 }

@@ -1,7 +1,7 @@
 import { type Flannel, FlannelError, type FlannelStatus } from '@cluster/flannel'
 import type { Handler, HttpRequest } from '@cluster/http'
 import { expect, it } from 'vitest'
-import { controlHandler, healthHandler } from './control.ts'
+import { createControlHandler, createHealthHandler } from './control.ts'
 
 const status = (ready: boolean): FlannelStatus => ({
   phase: ready ? 'running' : 'waiting-for-config',
@@ -42,7 +42,7 @@ async function ask(handler: Handler, target: string, method = 'GET'): Promise<{ 
 }
 
 it("answers /healthz in flannel's words, for any method, from the start", async () => {
-  const handler = healthHandler({ services: [service(false, '')], metrics })
+  const handler = createHealthHandler({ services: [service(false, '')], metrics })
   expect(await ask(handler, '/healthz')).toEqual({ status: 200, body: 'flanneld is running' })
   expect(await ask(handler, '/healthz', 'POST')).toEqual({ status: 200, body: 'flanneld is running' })
   expect(await ask(handler, '/healthz/')).toMatchObject({ status: 404 })
@@ -51,21 +51,21 @@ it("answers /healthz in flannel's words, for any method, from the start", async 
 
 it('is ready when every network is', async () => {
   const two = (...ready: readonly boolean[]) =>
-    healthHandler({ services: ready.map((one) => service(one, '')), metrics })
+    createHealthHandler({ services: ready.map((one) => service(one, '')), metrics })
   expect(await ask(two(true, false), '/readyz')).toEqual({ status: 503, body: 'flanneld is not ready yet' })
   expect(await ask(two(true, true), '/readyz')).toEqual({ status: 200, body: 'flanneld is ready' })
 })
 
 it('shows the state only where it is asked through the control socket', async () => {
   const options = { services: [service(true, 'a'), service(true, 'b')], metrics }
-  expect(await ask(healthHandler(options), '/v1/status')).toMatchObject({ status: 404 })
-  const handler = controlHandler(options)
+  expect(await ask(createHealthHandler(options), '/v1/status')).toMatchObject({ status: 404 })
+  const handler = createControlHandler(options)
   expect(JSON.parse((await ask(handler, '/v1/status')).body)).toMatchObject({ networks: [{ ready: true }, {}] })
   expect(JSON.parse((await ask(handler, '/v1/plan')).body)).toMatchObject({ networks: [{ notes: [] }, {}] })
 })
 
 it('asks the networks in turn for a peer, and says when none knows it', async () => {
-  const handler = controlHandler({ services: [service(true, 'a'), service(true, 'b')], metrics })
+  const handler = createControlHandler({ services: [service(true, 'a'), service(true, 'b')], metrics })
   expect(await ask(handler, '/v1/check?peer=b')).toMatchObject({ status: 200 })
   const unknown = await ask(handler, '/v1/check?peer=c')
   expect([unknown.status, JSON.parse(unknown.body)]).toEqual([

@@ -3,14 +3,14 @@
 import type { Flannel } from '@cluster/flannel'
 import { type Handler, type HttpResponse, jsonResponse, textResponse } from '@cluster/http'
 import { isClusterError } from '@cluster/prelude'
-import { checkInNetworks } from './check-in-networks.ts'
+import { checkPeerInAnyNetwork } from './check-in-networks.ts'
 import { version } from './version.ts'
 
 /** The running services, one per network. */
-export type Services = readonly Flannel[]
+export type FlannelServices = readonly Flannel[]
 
-export type ControlOptions = {
-  readonly services: Services
+export type ControlHandlerOptions = {
+  readonly services: FlannelServices
   readonly metrics: () => Promise<{ readonly text: string; readonly contentType: string }>
 }
 
@@ -18,7 +18,7 @@ export type ControlOptions = {
  * Serves `/healthz` (liveness: answers from the start, with flannel's exact text, for any method), `/readyz` (whether
  * the overlay can carry packets) and `/metrics`.
  */
-export function healthHandler({ services, metrics }: ControlOptions): Handler {
+export function createHealthHandler({ services, metrics }: ControlHandlerOptions): Handler {
   return async ({ path }) => {
     switch (path) {
       case '/healthz':
@@ -38,9 +38,9 @@ export function healthHandler({ services, metrics }: ControlOptions): Handler {
 /**
  * Serves the health routes plus `/v1/status`, `/v1/plan` and `/v1/check?peer=`. For a socket that only root can reach.
  */
-export function controlHandler(options: ControlOptions): Handler {
+export function createControlHandler(options: ControlHandlerOptions): Handler {
   const { services } = options
-  const health = healthHandler(options)
+  const health = createHealthHandler(options)
   return async (request) => {
     switch (request.path) {
       case '/v1/status':
@@ -51,7 +51,7 @@ export function controlHandler(options: ControlOptions): Handler {
         }))
       case '/v1/check':
         return answer(() =>
-          checkInNetworks(services, (one) => one.check(request.query.get('peer') ?? '', request.signal)),
+          checkPeerInAnyNetwork(services, (one) => one.check(request.query.get('peer') ?? '', request.signal)),
         )
       default:
         return health(request)
@@ -59,7 +59,7 @@ export function controlHandler(options: ControlOptions): Handler {
   }
 }
 
-const isReady = (services: Services): boolean => services.every((service) => service.status().ready)
+const isReady = (services: FlannelServices): boolean => services.every((service) => service.status().ready)
 
 /** Like flannel's, these responses have no trailing newline. */
 const plain = (status: number, body: string): HttpResponse => ({

@@ -5,21 +5,21 @@ import { dirname } from 'node:path'
 import { createLogger, runDaemon } from '@cluster/daemon'
 import type { Logger } from '@cluster/prelude'
 import { runFlanneld } from './compose.ts'
-import { configOf, type FlanneldConfig } from './config.ts'
-import type { Settings } from './flags.ts'
-import { originalStoppingMessage } from './flannel-messages.ts'
+import { buildFlanneldConfig, type FlanneldConfig } from './config.ts'
+import type { FlanneldFlagValues } from './flags.ts'
+import { upstreamShutdownMessage } from './flannel-messages.ts'
 import { createGlog } from './glog.ts'
 
 /** Runs until a signal arrives, and sets the exit code. @throws FlanneldError `flanneld/usage` for an invalid setting */
-export async function runAsDaemon(settings: Settings, warnings: readonly string[]): Promise<void> {
-  const config = configOf(settings)
+export async function runAsDaemon(settings: FlanneldFlagValues, warnings: readonly string[]): Promise<void> {
+  const config = buildFlanneldConfig(settings)
   const log = await logOf(config)
   for (const warning of [...warnings, ...config.warnings]) log.warn(warning)
   const programFolder = dirname(realpathSync(process.argv[1] ?? ''))
   await runDaemon({
     name: 'flanneld',
     log,
-    stoppingMessage: config.logForm === 'glog' ? originalStoppingMessage : undefined,
+    stoppingMessage: config.logForm === 'glog' ? upstreamShutdownMessage : undefined,
     main: (context) => runFlanneld(config, context, { environment: process.env, pid: process.pid, programFolder }, log),
   })
 }

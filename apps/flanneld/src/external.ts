@@ -1,6 +1,6 @@
 /** Finds the external interface and logs it with flannel's messages (docs/rules/flannel.md §6). */
 
-import type { FindExternal } from '@cluster/flannel'
+import type { ExternalInterfaceFinder } from '@cluster/flannel'
 import { findExternalInterface, LinuxNetError } from '@cluster/linux-net'
 import type { Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -8,7 +8,10 @@ import { formatIp4 } from '@cluster/subnet'
 import type { FlanneldConfig } from './config.ts'
 
 /** The returned function looks up the interface on every call, and logs it only when it has changed. */
-export function createFindExternal({ external }: Pick<FlanneldConfig, 'external'>, log: Logger): FindExternal {
+export function createInterfaceFinder(
+  { external }: Pick<FlanneldConfig, 'external'>,
+  log: Logger,
+): ExternalInterfaceFinder {
   const { names, patterns, canReach, publicIp } = external
   let told = ''
   return async (signal) => {

@@ -95,7 +95,7 @@ export const flagGroups = {
 export const flags = { ...storeFlags, ...externalInterface, ...thisMachine, ...lease, ...watching }
 
 /** The global flags of the commands, which share them with the daemon. */
-export const commandFlags = {
+export const subcommandFlags = {
   subnetFile: thisMachine.subnetFile,
   subnetDir: thisMachine.subnetDir,
   networks: thisMachine.networks,
@@ -105,7 +105,7 @@ export const commandFlags = {
 const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = flags
 
 /** The daemon's flags that `status`, `check` and `plan` need to inspect the machine when no daemon is running. */
-export const machineFlags = { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules }
+export const hostNetworkFlags = { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules }
 
 export const environmentPrefix = 'FLANNELD_'
 
@@ -124,7 +124,7 @@ const clientServer =
 const kubernetes = 'this flanneld keeps its leases in a store such as etcd, not in Kubernetes; see --etcd-endpoints'
 
 /** Flags of flannel that are refused by name, with the remedy. */
-export const refusedFlags: ReadonlyMap<string, string> = new Map([
+export const unsupportedFlags: ReadonlyMap<string, string> = new Map([
   ...['listen', 'remote', 'remote-keyfile', 'remote-certfile', 'remote-cafile'].map(
     (one) => [one, clientServer] as const,
   ),

@@ -1,9 +1,9 @@
 import { flagName } from '@cluster/cli'
 import { expect, it } from 'vitest'
 import { flags } from './flag-table.ts'
-import { type FlagOutcome, readFlags, usage } from './flags.ts'
+import { type FlagParseResult, readFlags, usage } from './flags.ts'
 
-const read = (argv: readonly string[], environment: Record<string, string> = {}): FlagOutcome =>
+const read = (argv: readonly string[], environment: Record<string, string> = {}): FlagParseResult =>
   readFlags(argv, environment, ['status', 'check'], 'the version\n')
 
 const given = (argv: readonly string[], environment?: Record<string, string>): Record<string, unknown> => {

@@ -2,13 +2,13 @@
 import { type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoConfigNotice, type GoConfigResult, readGoConfig } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
-import { environmentPrefix, flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
+import { environmentPrefix, flagGroups, flags, ignoredFlags, unsupportedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
-export type Settings = ParsedFlags<typeof flags>
+export type FlanneldFlagValues = ParsedFlags<typeof flags>
 
-export type FlagOutcome =
-  | { readonly kind: 'run'; readonly settings: Settings; readonly warnings: readonly string[] }
+export type FlagParseResult =
+  | { readonly kind: 'run'; readonly settings: FlanneldFlagValues; readonly warnings: readonly string[] }
   /** The first operand names a command, so the daemon does not start. */
   | { readonly kind: 'command' }
   | { readonly kind: 'print'; readonly text: string }
@@ -36,17 +36,17 @@ export function readFlags(
   environment: ConfigInput['environment'],
   commands: readonly string[],
   version: string,
-): FlagOutcome {
+): FlagParseResult {
   return outcomeOf(readGoConfig(declaration, { argv, environment }), commands, version)
 }
 
 /** The daemon's settings from the environment and from flags that a command has parsed. */
-export const readEnvironment = (
+export const readFlagsWithEnvironment = (
   environment: ConfigInput['environment'],
   preset: ReadonlyMap<string, FlagSetting>,
-): FlagOutcome => outcomeOf(readGoConfig(declaration, { argv: [], environment }, preset), [], '')
+): FlagParseResult => outcomeOf(readGoConfig(declaration, { argv: [], environment }, preset), [], '')
 
-function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string[], version: string): FlagOutcome {
+function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string[], version: string): FlagParseResult {
   switch (read.kind) {
     case 'run':
       return applyRemarks(read, read.remarks)
@@ -80,7 +80,7 @@ function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string
   }
 }
 
-function applyRemarks(settings: Settings, remarks: readonly GoConfigNotice[]): FlagOutcome {
+function applyRemarks(settings: FlanneldFlagValues, remarks: readonly GoConfigNotice[]): FlagParseResult {
   const warnings: string[] = []
   for (const remark of remarks) {
     if (remark.kind === 'refused-variable') {
@@ -100,9 +100,9 @@ function applyRemarks(settings: Settings, remarks: readonly GoConfigNotice[]): F
 
 /** Returns the remedy if a flag is rejected. Every `kube-` flag is, because newer flannel releases add more of them. */
 const refusalOf = (name: string): string | undefined =>
-  refusedFlags.get(name) ?? (name.startsWith('kube-') ? refusedFlags.get('kube-subnet-mgr') : undefined)
+  unsupportedFlags.get(name) ?? (name.startsWith('kube-') ? unsupportedFlags.get('kube-subnet-mgr') : undefined)
 
-function unknownOperand(word: string, commands: readonly string[]): FlagOutcome {
+function unknownOperand(word: string, commands: readonly string[]): FlagParseResult {
   const meant = nearestWord(word, commands)
   const remedy = meant === undefined ? seeHelp : `did you mean flanneld ${meant}?`
   return { kind: 'usage', message: `${JSON.stringify(word)} is neither a flag nor a command`, remedy }

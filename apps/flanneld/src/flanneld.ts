@@ -2,53 +2,53 @@
 import {
   type CommandEntry,
   type CommandLine,
+  createProcessIo,
   type Io,
-  ioOf,
   type ParsedFlags,
   runCommandLine,
   withDefaults,
 } from '@cluster/cli'
-import type { Context } from './command.ts'
-import { networkFilesOf, storeConfigOf } from './config.ts'
-import { commandFlags, environmentPrefix, flags } from './flag-table.ts'
-import { machinePorts } from './machine-ports.ts'
+import type { FlanneldCommandContext } from './command.ts'
+import { buildStoreConfig, listNetworkSubnetFiles } from './config.ts'
+import { environmentPrefix, flags, subcommandFlags } from './flag-table.ts'
+import { hostAdapters } from './machine-ports.ts'
 import { version } from './version.ts'
 
-const commands: readonly CommandEntry<Context>[] = [
+const commands: readonly CommandEntry<FlanneldCommandContext>[] = [
   {
     name: 'status',
     summary: 'Show the lease of this machine, its peers and their state',
-    load: async () => (await import('./commands/status.ts')).status,
+    load: async () => (await import('./commands/status.ts')).statusCommand,
   },
   {
     name: 'check',
     summary: 'Find the first broken hop on the way to a peer',
-    load: async () => (await import('./commands/check.ts')).check,
+    load: async () => (await import('./commands/check.ts')).checkCommand,
   },
   {
     name: 'plan',
     summary: 'Show what would change in the kernel, without changing it',
-    load: async () => (await import('./commands/plan.ts')).plan,
+    load: async () => (await import('./commands/plan.ts')).planCommand,
   },
   {
     name: 'cleanup',
     summary: 'Remove everything that flanneld made in the kernel',
-    load: async () => (await import('./commands/cleanup.ts')).cleanup,
+    load: async () => (await import('./commands/cleanup.ts')).cleanupCommand,
   },
   {
     name: 'docker-opts',
     summary: 'Print the options for dockerd',
-    load: async () => (await import('./commands/container-options.ts')).dockerOptions,
+    load: async () => (await import('./commands/container-options.ts')).dockerOptionsCommand,
   },
   {
     name: 'podman-opts',
     summary: 'Print the command that makes a podman network',
-    load: async () => (await import('./commands/container-options.ts')).podmanOptions,
+    load: async () => (await import('./commands/container-options.ts')).podmanOptionsCommand,
   },
   {
     name: 'nspawn-opts',
     summary: 'Print the files that connect systemd-nspawn containers',
-    load: async () => (await import('./commands/container-options.ts')).nspawnOptions,
+    load: async () => (await import('./commands/container-options.ts')).nspawnOptionsCommand,
   },
   {
     name: 'completion',
@@ -58,12 +58,12 @@ const commands: readonly CommandEntry<Context>[] = [
 ]
 
 /** The definition of flanneld's command line: its subcommands and global flags. */
-export const commandLine: CommandLine<Context, typeof commandFlags> = {
+export const commandLine: CommandLine<FlanneldCommandContext, typeof subcommandFlags> = {
   program: 'flanneld',
   version,
   summary:
     'Gives this machine a subnet of the overlay, and sets the routes to all others. Without a command, runs the daemon.',
-  flags: commandFlags,
+  flags: subcommandFlags,
   examples: [
     { line: 'flanneld status', about: 'Is the overlay ready?' },
     { line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' },
@@ -77,7 +77,7 @@ export async function runFlanneldCommand(argv: readonly string[]): Promise<numbe
   const interruption = new AbortController()
   // The first signal aborts waits and requests; a second one kills the process.
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
-  const io = ioOf(process)
+  const io = createProcessIo(process)
   return runCommandLine(commandLine, argv, io, (values, sources) =>
     createCommandContext(io, { values, sources }, interruption.signal),
   )
@@ -90,15 +90,15 @@ export async function runFlanneldCommand(argv: readonly string[]): Promise<numbe
  */
 export function createCommandContext(
   io: Io,
-  { values, sources }: ParsedFlags<typeof commandFlags>,
+  { values, sources }: ParsedFlags<typeof subcommandFlags>,
   signal: AbortSignal,
-): Context {
+): FlanneldCommandContext {
   const globals = new Map(
     Object.entries(sources).flatMap(([key, source]) =>
       source.kind === 'default' ? [] : [[key, { value: Reflect.get(values, key), source }] as const],
     ),
   )
   const settings = withDefaults(flags, globals)
-  const [networks, store] = [networkFilesOf(settings), storeConfigOf(settings)]
-  return { io, networks, store, globals, machine: machinePorts, signal }
+  const [networks, store] = [listNetworkSubnetFiles(settings), buildStoreConfig(settings)]
+  return { io, networks, store, globals, machine: hostAdapters, signal }
 }

@@ -1,5 +1,5 @@
 /** A logger in flannel's glog format: `Lmmdd hh:mm:ss.uuuuuu PID file:line] text`, in local time. */
-import { oneLine, renderLogFields } from '@cluster/daemon'
+import { renderLogFields, toSingleLine } from '@cluster/daemon'
 import { renderGoLogTime } from '@cluster/go-text'
 import type { Logger } from '@cluster/prelude'
 
@@ -18,7 +18,8 @@ export type GlogOptions = {
 export function createGlog({ verbosity, pid, nowMs, write }: GlogOptions): Logger {
   // glog pads the process ID to seven characters. `file:line` is constant, because we do not track call sites.
   const source = `${String(pid).padStart(7)} flanneld:1]`
-  const say = (level: GlogLevel, text: string): void => write(`${level}${timeOf(nowMs())} ${source} ${oneLine(text)}\n`)
+  const say = (level: GlogLevel, text: string): void =>
+    write(`${level}${timeOf(nowMs())} ${source} ${toSingleLine(text)}\n`)
   const at =
     (level: GlogLevel): Logger['info'] =>
     (message, fields = {}) =>

@@ -8,5 +8,5 @@ import type { FlanneldConfig } from './config.ts'
 /**
  * Opens the adapter that configures kernel networking. Each overlay needs its own, to track its own devices and routes.
  */
-export const openMachineKernel = ({ filter }: Pick<FlanneldConfig, 'filter'>): Promise<Kernel> =>
+export const openHostKernelAdapter = ({ filter }: Pick<FlanneldConfig, 'filter'>): Promise<Kernel> =>
   openKernel({ clock: systemClock, ...(filter === 'auto' ? {} : { filterMode: filter }) })

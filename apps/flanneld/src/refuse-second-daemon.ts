@@ -2,9 +2,9 @@
 import { resolve } from 'node:path'
 import { createHttpClient } from '@cluster/http'
 import { isDaemonAbsent } from './ask-daemon.ts'
-import type { NetworkFile } from './config.ts'
+import type { NetworkSubnetFile } from './config.ts'
 import { FlanneldError } from './errors.ts'
-import { socketPathOf } from './socket-path.ts'
+import { controlSocketPath } from './socket-path.ts'
 
 /**
  * Checks whether another daemon listens on the socket next to our subnet file. A stale socket of a killed daemon is
@@ -12,8 +12,8 @@ import { socketPathOf } from './socket-path.ts'
  *
  * @throws FlanneldError `flanneld/already-running`
  */
-export async function refuseSecondDaemon(networks: readonly NetworkFile[]): Promise<void> {
-  const path = resolve(socketPathOf(networks))
+export async function refuseSecondDaemon(networks: readonly NetworkSubnetFile[]): Promise<void> {
+  const path = resolve(controlSocketPath(networks))
   if (!(await isServed(path))) return
   throw new FlanneldError('flanneld/already-running', `another flanneld answers at ${path}`, {
     hint: 'stop it first, or give each one its own --etcd-prefix and --subnet-file',

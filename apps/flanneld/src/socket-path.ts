@@ -2,14 +2,14 @@
 
 import { dirname } from 'node:path'
 import { defaultSubnetFile } from '@cluster/subnet'
-import type { NetworkFile } from './config.ts'
+import type { NetworkSubnetFile } from './config.ts'
 
 /**
  * The socket is next to the subnet file, so that two daemons on one machine get different sockets:
  * `/run/flannel/subnet.env` → `/run/flannel/subnet.sock`. With several networks, it is `flanneld.sock` in their
  * directory.
  */
-export function socketPathOf(networks: readonly NetworkFile[]): string {
+export function controlSocketPath(networks: readonly NetworkSubnetFile[]): string {
   const [first] = networks
   const file = first?.subnetFile ?? defaultSubnetFile
   return first?.name === undefined ? `${file.replace(/\.env$/, '')}.sock` : `${dirname(file)}/flanneld.sock`

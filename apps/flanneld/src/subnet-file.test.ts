@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { apiVersionFileOf, previousSubnet, subnetFileOf } from './subnet-file.ts'
+import { createDiskSubnetFile, createEtcdApiVersionFile, readPreviousSubnet } from './subnet-file.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -22,7 +22,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }))
 
 it('makes the folder, replaces the file and leaves nothing beside it', async () => {
-  const file = subnetFileOf({ subnetFile: join(folder, 'flannel/subnet.env') })
+  const file = createDiskSubnetFile({ subnetFile: join(folder, 'flannel/subnet.env') })
   expect(await file.read()).toBeUndefined()
   await file.write('one\n')
   await file.write('two\n')
@@ -34,7 +34,7 @@ it('makes the folder, replaces the file and leaves nothing beside it', async () 
 })
 
 it('remembers beside the subnet which API the store had', async () => {
-  const memory = apiVersionFileOf([{ subnetFile: join(folder, 'flannel/subnet.env') }])
+  const memory = createEtcdApiVersionFile([{ subnetFile: join(folder, 'flannel/subnet.env') }])
   expect(await memory?.read()).toBeUndefined()
   await memory?.write('v2 http://a:2379')
   expect(readFileSync(join(folder, 'flannel/store-api'), 'utf8')).toBe('v2 http://a:2379')
@@ -47,7 +47,7 @@ it('does not follow a symlink planted in the directory, whatever the umask is', 
   for (const name of ['.subnet.env', 'subnet.env', 'subnet.env.new']) symlinkSync(other, join(folder, name))
   const umask = process.umask(0)
   try {
-    await subnetFileOf({ subnetFile }).write('ours\n')
+    await createDiskSubnetFile({ subnetFile }).write('ours\n')
   } finally {
     process.umask(umask)
   }
@@ -58,7 +58,7 @@ it('does not follow a symlink planted in the directory, whatever the umask is', 
 it('does not wait for a pipe in its place', async () => {
   const subnetFile = join(folder, 'subnet.env')
   execFileSync('mkfifo', [subnetFile])
-  const file = subnetFileOf({ subnetFile })
+  const file = createDiskSubnetFile({ subnetFile })
   expect(await file.read()).toBe('')
   await file.write('ours\n')
   expect(await file.read()).toBe('ours\n')
@@ -66,18 +66,18 @@ it('does not wait for a pipe in its place', async () => {
 
 it('leaves the former file as it was when it cannot be replaced', async () => {
   writeFileSync(join(folder, 'place'), 'no folder')
-  const file = subnetFileOf({ subnetFile: join(folder, 'place/subnet.env') })
+  const file = createDiskSubnetFile({ subnetFile: join(folder, 'place/subnet.env') })
   await expect(file.write('x')).rejects.toThrow()
   expect(readFileSync(join(folder, 'place'), 'utf8')).toBe('no folder')
 })
 
 it.runIf(existsSync('/proc/self'))('fails where no folder can be made, and does not try for ever', async () => {
-  await expect(subnetFileOf({ subnetFile: '/proc/none/a/subnet.env' }).write('x')).rejects.toThrow('ENOENT')
+  await expect(createDiskSubnetFile({ subnetFile: '/proc/none/a/subnet.env' }).write('x')).rejects.toThrow('ENOENT')
 })
 
 it('reports the subnet of the previous run', async () => {
   const subnetFile = join(folder, 'subnet.env')
-  expect(await previousSubnet([{ subnetFile }])).toBe('0.0.0.0/0')
+  expect(await readPreviousSubnet([{ subnetFile }])).toBe('0.0.0.0/0')
   writeFileSync(subnetFile, 'FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')
-  expect(await previousSubnet([{ subnetFile }])).toBe('10.5.34.1/24')
+  expect(await readPreviousSubnet([{ subnetFile }])).toBe('10.5.34.1/24')
 })

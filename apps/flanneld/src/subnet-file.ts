@@ -8,11 +8,11 @@ import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { SubnetFile } from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import type { ApiVersionFile } from '@cluster/kv-client'
-import type { NetworkFile } from './config.ts'
+import type { EtcdApiVersionFile } from '@cluster/kv-client'
+import type { NetworkSubnetFile } from './config.ts'
 
 /** Reads, writes and removes one network's subnet file (such as subnet.env) on disk. */
-export const subnetFileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
+export const createDiskSubnetFile = ({ subnetFile }: NetworkSubnetFile): SubnetFile => ({
   read: () => readSubnetFile(subnetFile),
   write: (text) => writeSubnetFile(subnetFile, text),
   remove: () => rm(subnetFile, { force: true }),
@@ -22,7 +22,7 @@ export const subnetFileOf = ({ subnetFile }: NetworkFile): SubnetFile => ({
  * Records the etcd API in use next to the first subnet file, so that an etcd that no longer serves that API is not
  * mistaken for an empty store.
  */
-export function apiVersionFileOf([first]: readonly NetworkFile[]): ApiVersionFile | undefined {
+export function createEtcdApiVersionFile([first]: readonly NetworkSubnetFile[]): EtcdApiVersionFile | undefined {
   if (first === undefined) return undefined
   const path = join(dirname(first.subnetFile), 'store-api')
   return { path, read: () => readSubnetFile(path), write: (text) => writeSubnetFile(path, text) }
@@ -46,7 +46,7 @@ export async function readSubnetFile(path: string): Promise<string | undefined> 
 }
 
 /** The subnet of an earlier run as flannel logs it: `0.0.0.0/0` when there is none, or the file cannot be read. */
-export async function previousSubnet([first]: readonly NetworkFile[]): Promise<string> {
+export async function readPreviousSubnet([first]: readonly NetworkSubnetFile[]): Promise<string> {
   const text = first === undefined ? undefined : await readSubnetFile(first.subnetFile).catch(() => undefined)
   return /^FLANNEL_SUBNET=(\S+)$/m.exec(text ?? '')?.[1] ?? '0.0.0.0/0'
 }

@@ -7,15 +7,15 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { parseEnvFile } from '@cluster/subnet'
 import * as v from 'valibot'
 import { queryDaemon } from './ask-daemon.ts'
-import type { Context } from './command.ts'
-import { configOf, type FlanneldConfig, type NetworkFile } from './config.ts'
+import type { FlanneldCommandContext } from './command.ts'
+import { buildFlanneldConfig, type FlanneldConfig, type NetworkSubnetFile } from './config.ts'
 import { FlanneldError, usageError } from './errors.ts'
-import type { machineFlags } from './flag-table.ts'
-import { readEnvironment } from './flags.ts'
-import { subnetFileOf } from './subnet-file.ts'
+import type { hostNetworkFlags } from './flag-table.ts'
+import { readFlagsWithEnvironment } from './flags.ts'
+import { createDiskSubnetFile } from './subnet-file.ts'
 
 /** The options for reading one network's state from etcd and the kernel when no daemon is running. */
-export type NetworkReadOptions = ReadOverlayOptions & { readonly random: Random }
+export type DaemonlessReadOptions = ReadOverlayOptions & { readonly random: Random }
 
 /** A request to the control socket, and the fields that its answer must have. */
 type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
@@ -26,10 +26,10 @@ type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
  * @throws FlanneldError; without a daemon also KvError, FlannelError and the kernel adapter's errors
  */
 export async function queryDaemonOrStore<Answer>(
-  context: Context,
-  invocation: Invocation<typeof machineFlags>,
+  context: FlanneldCommandContext,
+  invocation: Invocation<typeof hostNetworkFlags>,
   { path, shape }: ControlRoute,
-  read: (networks: readonly NetworkReadOptions[]) => Promise<Answer>,
+  read: (networks: readonly DaemonlessReadOptions[]) => Promise<Answer>,
 ): Promise<Answer> {
   const { io, networks, signal } = context
   try {
@@ -47,7 +47,7 @@ export async function queryDaemonOrStore<Answer>(
   try {
     const kv = await context.machine.connectStore(config.store)
     open.push(kv)
-    const toRead: NetworkReadOptions[] = []
+    const toRead: DaemonlessReadOptions[] = []
     for (const network of networks) {
       const kernel = await context.machine.openKernel(config)
       open.push(kernel)
@@ -57,7 +57,7 @@ export async function queryDaemonOrStore<Answer>(
         kernel,
         prefix: config.store.prefix,
         name: network.name,
-        subnetFile: subnetFileOf(network),
+        subnetFile: createDiskSubnetFile(network),
         findExternal: context.machine.findExternal(config),
         storeAddresses: kv.addresses,
         config: { masquerade: isMasquerading, forward: config.isForwarding },
@@ -72,20 +72,23 @@ export async function queryDaemonOrStore<Answer>(
 }
 
 /** Whether the last run masqueraded, according to its subnet file. Without that file, the configuration decides. */
-async function hasMasqueraded(network: NetworkFile, { isMasquerading }: FlanneldConfig): Promise<boolean> {
-  const text = await subnetFileOf(network).read()
+async function hasMasqueraded(network: NetworkSubnetFile, { isMasquerading }: FlanneldConfig): Promise<boolean> {
+  const text = await createDiskSubnetFile(network).read()
   const told = text === undefined ? undefined : parseEnvFile(text).get('FLANNEL_IPMASQ')
   return told === undefined ? isMasquerading : told === 'true'
 }
 
 /** The configuration that a daemon would have with these flags and variables. */
-function configFor({ io, globals }: Context, { flags, given }: Invocation<typeof machineFlags>): FlanneldConfig {
+function configFor(
+  { io, globals }: FlanneldCommandContext,
+  { flags, given }: Invocation<typeof hostNetworkFlags>,
+): FlanneldConfig {
   const preset = new Map(globals)
   for (const [key, value] of Object.entries(flags)) {
     if (Reflect.get(given, key)) preset.set(key, { value, source: { kind: 'flag', flag: `--${flagName(key)}` } })
   }
-  const outcome = readEnvironment(io.env, preset)
+  const outcome = readFlagsWithEnvironment(io.env, preset)
   if ('message' in outcome) throw usageError(outcome.message, outcome.remedy)
   assert(outcome.kind === 'run', 'without arguments, only the environment is read')
-  return configOf(outcome.settings)
+  return buildFlanneldConfig(outcome.settings)
 }

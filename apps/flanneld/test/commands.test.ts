@@ -8,7 +8,7 @@ import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { commandNames } from '../src/command-names.ts'
 import { commandLine, createCommandContext } from '../src/flanneld.ts'
-import type { MachinePorts } from '../src/machine-ports.ts'
+import type { HostAdapters } from '../src/machine-ports.ts'
 
 let folder = ''
 let subnetFile = ''
@@ -159,7 +159,7 @@ describe('where no daemon runs', () => {
   /** The commands on a machine in memory. */
   async function runHere(...words: readonly string[]): Promise<{ code: number; stdout: string; stderr: string }> {
     const io = memoryIo()
-    const machine: MachinePorts = {
+    const machine: HostAdapters = {
       connectStore: async () =>
         Object.assign(kv.connect(), { api: () => 'v2' as const, addresses: () => [], check: async () => undefined }),
       openKernel: async () => kernel,

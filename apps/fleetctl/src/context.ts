@@ -9,7 +9,7 @@ import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
-import type { Settings } from './global-flags.ts'
+import type { GlobalFlagValues } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
 type Host = {
@@ -47,7 +47,7 @@ export type RunProgram = (argv: readonly [string, ...string[]], signal: AbortSig
 export type Context = {
   readonly io: Io
   /** Values of the global flags. */
-  readonly settings: Settings
+  readonly settings: GlobalFlagValues
   readonly clock: Clock
   readonly files: UnitFileReader
   readonly host: Host

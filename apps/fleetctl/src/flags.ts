@@ -7,7 +7,7 @@ export const noBlockFlag = booleanFlag({ help: 'Do not wait' })
 export const replaceFlag = booleanFlag({ help: 'Replace a unit in the cluster when the local file differs' })
 export const signFlag = booleanFlag({ help: 'Has no effect', hidden: true })
 export const sshPortFlag = integerFlag({ default: 22, help: 'Use this SSH port' })
-export const fullFlag = booleanFlag({ short: 'l', help: 'Show whole IDs and hashes' })
+export const fullIdsFlag = booleanFlag({ short: 'l', help: 'Show whole IDs and hashes' })
 export const noLegendFlag = booleanFlag({ help: 'Leave out the column names' })
 export const watchFlag = booleanFlag({ short: 'w', help: 'Show the list again when it changes, until Ctrl-C' })
 export const yesFlag = booleanFlag({ short: 'y', help: 'Do not ask' })
@@ -17,5 +17,5 @@ export const showAllFlag = booleanFlag({ help: 'Name every move, unit and machin
 export const outputFlags = { output: outputFlag }
 
 /** Arguments with which fleetctl lists names for shell completion. */
-export const unitCompletions = 'list-unit-files --no-legend --fields unit'
-export const machineCompletions = 'list-machines --full --no-legend --fields machine'
+export const unitCompletionArgs = 'list-unit-files --no-legend --fields unit'
+export const machineCompletionArgs = 'list-machines --full --no-legend --fields machine'

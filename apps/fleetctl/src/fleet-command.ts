@@ -7,13 +7,13 @@ import {
   type Flags,
   type FlagValues,
   type Invocation,
-  untilReaderGone,
+  runUntilStdoutCloses,
 } from '@cluster/cli'
 import { isQuadletArgument } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { Context, FleetContext } from './context.ts'
-import type { QuadletArguments, QuadletUse } from './files/quadlet-files.ts'
-import { unitCompletions } from './flags.ts'
+import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files.ts'
+import { unitCompletionArgs } from './flags.ts'
 import { printFailure, printHint, printStderr } from './print/messages.ts'
 
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
@@ -23,13 +23,13 @@ type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext,
    * Selects which generated units a podman Quadlet file argument expands to. If absent, the command takes no such
    * files.
    */
-  readonly quadlet?: QuadletUse
+  readonly quadlet?: QuadletCommandKind
   /** Whether the command runs until it is interrupted or the reader of its output goes away. */
   readonly isEndless?: (flags: FlagValues<F>) => boolean
 }
 
 /** Declares a command whose `run` receives a client of fleetd. */
-export const fleetCommand = <F extends Flags = Record<never, never>>({
+export const defineFleetCommand = <F extends Flags = Record<never, never>>({
   errorPrefix = '',
   quadlet,
   isEndless = () => false,
@@ -52,15 +52,18 @@ export const fleetCommand = <F extends Flags = Record<never, never>>({
           printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error),
         )
       return await (isEndless(given.flags)
-        ? untilReaderGone(context.io, context.signal, runWith)
+        ? runUntilStdoutCloses(context.io, context.signal, runWith)
         : runWith(context.signal))
     },
   })
 
 /** Declares a command that changes the units it is given. As in the original, giving none is not an error. */
-export const unitsCommand = <F extends Flags>({ run, ...declaration }: FleetCommandDeclaration<F>): Command<Context> =>
-  fleetCommand<F>({
-    completionsFrom: unitCompletions,
+export const defineUnitsCommand = <F extends Flags>({
+  run,
+  ...declaration
+}: FleetCommandDeclaration<F>): Command<Context> =>
+  defineFleetCommand<F>({
+    completionsFrom: unitCompletionArgs,
     quadlet: 'act',
     ...declaration,
     run: async (context, invocation) => {
@@ -82,12 +85,12 @@ function printOpenFailure(context: Context, error: unknown): number {
 /** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */
 async function withQuadlet(
   { io, files, fleet, signal }: FleetContext,
-  use: QuadletUse | undefined,
+  use: QuadletCommandKind | undefined,
   { args }: Invocation,
 ): Promise<Pick<QuadletArguments, 'args' | 'files'> | undefined> {
   if (use === undefined || !args.some(isQuadletArgument)) return { args, files }
   const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
-  const found = await (await import('./files/quadlet-files.ts')).unitsForQuadlet(args, files, use, cluster)
+  const found = await (await import('./files/quadlet-files.ts')).expandQuadletArguments(args, files, use, cluster)
   for (const { path, line, severity, message, remedy } of found.problems) {
     if (severity === 'error' || use !== 'act')
       io.stderr.write(`${path}:${line}: ${severity}: ${message}\n  ${remedy}\n`)

@@ -2,7 +2,7 @@
 
 import { booleanFlag, type FlagValues, numberFlag, stringFlag } from '@cluster/cli'
 import { defaultPrefix } from '@cluster/fleet'
-import { defaultEndpoint, defaultProcessDirectory } from '@cluster/fleet-api'
+import { defaultEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 
 export const globalFlags = {
   caFile: stringFlag({ placeholder: 'FILE', help: 'Trust a server certified by this authority' }),
@@ -41,7 +41,7 @@ export const globalFlags = {
   }),
   processDir: stringFlag({
     placeholder: 'DIR,...',
-    default: defaultProcessDirectory,
+    default: defaultSupervisorDirectory,
     help: 'Read logs here if fleetd runs units without systemd',
   }),
   requestTimeout: numberFlag({
@@ -61,4 +61,4 @@ export const globalFlags = {
 }
 
 /** The values of the global flags. */
-export type Settings = FlagValues<typeof globalFlags>
+export type GlobalFlagValues = FlagValues<typeof globalFlags>

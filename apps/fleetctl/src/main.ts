@@ -2,15 +2,15 @@
 
 import { setMaxListeners } from 'node:events'
 import { homedir } from 'node:os'
-import { ioOf, runCommandLine } from '@cluster/cli'
+import { createProcessIo, runCommandLine } from '@cluster/cli'
 import type { UnitFileReader } from '@cluster/fleet-ops'
 import { systemClock } from '@cluster/prelude/system'
 import type { Context } from './context.ts'
 import { fleetctl } from './fleetctl.ts'
-import type { Settings } from './global-flags.ts'
-import { openFleet } from './open-fleet.ts'
+import type { GlobalFlagValues } from './global-flags.ts'
+import { openFleetClient } from './open-fleet.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const interruption = new AbortController()
 // Each concurrent request adds an abort listener, so disable Node's leak warning.
 setMaxListeners(0, interruption.signal)
@@ -26,7 +26,7 @@ const localFiles = async (): Promise<UnitFileReader> => {
 // The first signal aborts waits and requests. A second one kills the process, because the handler runs only once.
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
 
-const surroundings = (settings: Settings): Context => ({
+const surroundings = (settings: GlobalFlagValues): Context => ({
   io,
   settings,
   clock: systemClock,
@@ -42,13 +42,13 @@ const surroundings = (settings: Settings): Context => ({
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),
-    takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOver(...given),
-    makeFolderFor: async (path) => (await computer()).makeFolderFor(path),
+    takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOverHostUnit(...given),
+    makeFolderFor: async (path) => (await computer()).createParentDirectory(path),
     forward: async (path, signal) =>
       (await import('./machines/forward.ts')).pipeThroughSocket(path, process.stdin, process.stdout, signal),
-    processMachines: async (folders) => (await computer()).findProcessMachines(folders),
+    processMachines: async (folders) => (await computer()).mapSupervisorDirsByMachine(folders),
     describeProcess: async (folder, unit) =>
-      (await import('./machines/process-log.ts')).readProcessDescription(folder, unit),
+      (await import('./machines/process-log.ts')).readUnitDescription(folder, unit),
     async *readProcessLog(query) {
       const { readProcessJournal } = await import('./machines/process-log.ts')
       yield* readProcessJournal(query)
@@ -58,7 +58,7 @@ const surroundings = (settings: Settings): Context => ({
   ask: async (question) => (await import('./prompt.ts')).promptLine(io, question, interruption.signal),
   askPassword: async (question) => (await import('./prompt.ts')).promptPassword(io, question, interruption.signal),
   signal: interruption.signal,
-  openFleet,
+  openFleet: openFleetClient,
 })
 
 // No top-level await: the program is bundled as CommonJS. The exit code is set, not forced, so that output is flushed.

@@ -4,8 +4,8 @@ import type { FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
 import type { ClientTls } from '@cluster/http'
 import type { Context } from './context.ts'
-import type { Settings } from './global-flags.ts'
-import { FleetctlError, printLog, settingsError } from './print/messages.ts'
+import type { GlobalFlagValues } from './global-flags.ts'
+import { FleetctlError, printLogLine, settingsError } from './print/messages.ts'
 
 type OpenContext = Pick<Context, 'io' | 'clock' | 'settings' | 'host' | 'signal' | 'askPassword'>
 type Client = FleetClient & AsyncDisposable
@@ -15,20 +15,21 @@ type Client = FleetClient & AsyncDisposable
  *
  * @throws FleetctlError, FleetApiError `fleet-api/invalid-endpoint`
  */
-export async function openFleet(context: OpenContext): Promise<Client> {
+export async function openFleetClient(context: OpenContext): Promise<Client> {
   const { settings } = context
   if (settings.driver === 'etcd') return await openThroughStore(context)
   if (settings.driver !== 'API') throw settingsError(`unrecognized driver "${settings.driver}"`)
   const [first = '', ...others] = settings.endpoint.split(',')
-  const [tls, token] = await Promise.all([readTls(settings), readPath(settings.tokenFile)])
+  const [tls, token] = await Promise.all([readClientTlsFiles(settings), readPath(settings.tokenFile)])
   const { connectFleet } = await import('./connect.ts')
   const told = new Set<string>()
   const onWarning = (text: string): void => {
     // Print each warning once; polling would repeat it.
-    if (!told.has(text)) printLog(context, 'WARN', withMachineLabels(text))
+    if (!told.has(text)) printLogLine(context, 'WARN', withMachineLabels(text))
     told.add(text)
   }
-  if (others.length > 0) printLog(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
+  if (others.length > 0)
+    printLogLine(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
   const options = { onWarning, tls, token: token?.trim(), login: await readLogin(context, first) }
   if (settings.tunnel === '') return connectFleet({ endpoint: first, ...options })
   const shownAs = `${first} through ${settings.tunnel}`
@@ -58,13 +59,13 @@ async function openThroughStore(context: OpenContext): Promise<Client> {
   const { settings } = context
   const given = settings.endpoint
   const endpoints = given.startsWith('unix:') ? [storeHere] : given.split(',')
-  const tls = await readTls(settings)
-  const { openStore } = await import('./machines/store-client.ts')
-  if (settings.tunnel === '') return openStore(context, { endpoints, tls })
+  const tls = await readClientTlsFiles(settings)
+  const { createStoreClient } = await import('./machines/store-client.ts')
+  if (settings.tunnel === '') return createStoreClient(context, { endpoints, tls })
   const [first = ''] = endpoints
   const { connectThroughTunnel } = await import('./machines/tunnel.ts')
   return await connectThroughTunnel(context, first, (socketPath) =>
-    openStore(context, { endpoints: [first], socketPath }),
+    createStoreClient(context, { endpoints: [first], socketPath }),
   )
 }
 
@@ -82,13 +83,13 @@ async function readPath(path = ''): Promise<string | undefined> {
 }
 
 /** Reads the PEM files that the TLS flags name. @throws FleetctlError if one cannot be read */
-export async function readTls(settings: Settings): Promise<ClientTls | undefined> {
+export async function readClientTlsFiles(settings: GlobalFlagValues): Promise<ClientTls | undefined> {
   // Each TLS flag takes precedence over its deprecated `--etcd-…` alias.
   const caFile = settings.caFile || settings.etcdCafile
   if (caFile === '' && settings.crlFile !== '') throw settingsError('--crl-file needs --ca-file')
   const ca = await readPath(caFile)
   const crl = await readPath(
-    settings.crlFile || (caFile && (await import('./files/machine-crl.ts')).machineCrlFile(caFile)),
+    settings.crlFile || (caFile && (await import('./files/machine-crl.ts')).defaultCrlFileForCa(caFile)),
   )
   const cert = await readPath(settings.certFile || settings.etcdCertfile)
   const key = await readPath(settings.keyFile || settings.etcdKeyfile)

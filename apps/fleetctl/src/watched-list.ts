@@ -1,7 +1,7 @@
 /** `--watch`: prints a list again whenever its output changes. */
 
 import { exitCodes } from '@cluster/cli'
-import { clusterChanges } from '@cluster/fleet-ops'
+import { watchClusterChanges } from '@cluster/fleet-ops'
 import type { FleetContext } from './context.ts'
 
 /**
@@ -13,7 +13,7 @@ export async function watchList(
 ): Promise<number> {
   const { io } = context
   let shown: string | undefined
-  for await (const _ of clusterChanges(context)) {
+  for await (const _ of watchClusterChanges(context)) {
     const written = { stdout: '', stderr: '' }
     const keeping = (name: keyof typeof written) => ({
       ...io[name],

@@ -1,12 +1,12 @@
-import type { FoundFile } from '@cluster/fleet-ops'
+import type { FileReadResult } from '@cluster/fleet-ops'
 import { expect, it } from 'vitest'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 
 const unit = (...fleet: string[]): string =>
   `[Service]\nExecStart=/bin/true\n${fleet.length > 0 ? `[X-Fleet]\n${fleet.join('\n')}\n` : ''}`
-const unreadable = (why: string, remedy: string): FoundFile => ({ kind: 'unreadable', why, remedy })
+const unreadable = (why: string, remedy: string): FileReadResult => ({ kind: 'unreadable', why, remedy })
 
-it.each<readonly [string, Readonly<Record<string, string | FoundFile>>, readonly string[], string]>([
+it.each<readonly [string, Readonly<Record<string, string | FileReadResult>>, readonly string[], string]>([
   [
     'a file that may not be read',
     { 'a.service': unreadable('permission denied', 'let yourself read it') },

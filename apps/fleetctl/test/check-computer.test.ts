@@ -2,7 +2,7 @@ import { FleetApiError } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
 import { checkHost } from '@cluster/fleet-ops'
 import { HttpError } from '@cluster/http'
-import { machineFilesIn } from '@cluster/trust/files'
+import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
 import { parseFleetConf } from '../src/files/fleet-conf.ts'
 
@@ -22,7 +22,7 @@ const well: HostProbe = {
   peerUrls: async () => undefined,
   askFleetd: async () => 3,
   parseConfig: parseFleetConf,
-  trustFilesIn: machineFilesIn,
+  trustFilesIn: resolveTrustDirectoryPaths,
 }
 
 it('doctor finds no fault on a healthy machine', async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'
 import { readJoinToken } from '@cluster/trust'
-import { isOfAnotherCluster, machineFilesIn } from '@cluster/trust/files'
+import { isTokenForOtherCluster, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { afterAll, expect, it } from 'vitest'
 import { createWorld, fleetctlIn } from './run-fleetctl.ts'
 
@@ -18,7 +18,7 @@ async function firstMachine() {
     fleetctlIn(createWorld(), [...words.split(' '), '--dir', home, '--config', join(home, 'fleet.conf')], { stdin })
   expect(await fleetctl('cluster init 127.0.0.1')).toMatchObject({ exit: 0 })
   const [, token = ''] = (await fleetctl('token create --store')).stdout.split("'")
-  return { fleetctl, token, files: machineFilesIn(join(home, 'trust')) }
+  return { fleetctl, token, files: resolveTrustDirectoryPaths(join(home, 'trust')) }
 }
 
 it('a machine that has made a cluster of its own does not join another one', async () => {
@@ -41,9 +41,9 @@ it('only a machine with an expired certificate can have missed a CA rotation', a
   const [{ files, token }, other] = [await firstMachine(), await firstMachine()]
   const [own, unknown] = [readJoinToken(token), readJoinToken(other.token)]
   const endMs = +readCertificate(readFileSync(files.certFile)).notAfter
-  expect(await isOfAnotherCluster(files, own, endMs - 1)).toBe(false)
-  expect(await isOfAnotherCluster(files, unknown, endMs + 1)).toBe(true)
+  expect(await isTokenForOtherCluster(files, own, endMs - 1)).toBe(false)
+  expect(await isTokenForOtherCluster(files, unknown, endMs + 1)).toBe(true)
   rmSync(files.authority, { recursive: true })
-  expect(await isOfAnotherCluster(files, unknown, endMs - 1)).toBe(true)
-  expect(await isOfAnotherCluster(files, unknown, endMs + 1)).toBe(false)
+  expect(await isTokenForOtherCluster(files, unknown, endMs - 1)).toBe(true)
+  expect(await isTokenForOtherCluster(files, unknown, endMs + 1)).toBe(false)
 })

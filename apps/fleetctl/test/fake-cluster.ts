@@ -3,24 +3,24 @@
  * (docs/rules/fleet.md §8), the real planner, and machines that do what they are told a moment later.
  */
 import {
-  type FailedAnswer,
+  type AgentUnitReport,
   type FleetAccessRules,
   FleetApiError,
-  type FleetBrake,
   type FleetCertificate,
   type FleetClient,
+  type FleetErrorResponse,
   type FleetLogLine,
-  type FleetStore,
+  type FleetStoreMembership,
   type FleetUnit,
   type FleetUnitState,
+  type OneTimeUnitCommand,
+  type RescheduleBrakeStatus,
   type UnitChange,
-  type UnitOrder,
-  type UnitReason,
-  type UnitReport,
-  type UnitStart,
+  type UnitFailureReason,
+  type UnitStartResult,
 } from '@cluster/fleet-api'
-import { createFleetClient, explanationOf } from '@cluster/fleet-api/internal'
-import { explain, planCluster, type Unit, withoutDrained } from '@cluster/scheduler'
+import { createFleetClient, toApiUnitExplanation } from '@cluster/fleet-api/internal'
+import { explain, planCluster, type Unit, withoutDrainedMachines } from '@cluster/scheduler'
 import {
   checkFleetUnitName,
   checkRequirements,
@@ -38,7 +38,7 @@ type Stored = {
   cameFrom?: string
   /** By machine. */
   readonly running: Map<string, OnMachine>
-  order?: UnitOrder & { readonly id: string }
+  order?: OneTimeUnitCommand & { readonly id: string }
 }
 
 /** A unit on a machine. */
@@ -46,7 +46,7 @@ type OnMachine = {
   readonly hash: string
   readonly launched: boolean
   readonly state: Pick<FleetUnitState, 'loadState' | 'activeState' | 'subState'>
-  readonly report: UnitReport
+  readonly report: AgentUnitReport
 }
 
 export type FakeMachine = {
@@ -68,11 +68,11 @@ export type FakeCluster = {
   failWith: ((request: string) => Error | undefined) | undefined
   /** By machine, whether it is drained. */
   readonly cordons: Map<string, boolean>
-  brake: FleetBrake
+  brake: RescheduleBrakeStatus
   /** The machine that places units. */
   engine?: string | undefined
   access: FleetAccessRules
-  store: FleetStore
+  store: FleetStoreMembership
   certificates: readonly FleetCertificate[]
   /** Whether daemons are original ones, without `why`, orders, reports, cordons and brake. */
   isOriginal: boolean
@@ -84,7 +84,7 @@ export type FakeCluster = {
 }
 
 export const refusal = (status: number, message: string, body = ''): FleetApiError => {
-  const answer: FailedAnswer = { status, message, body }
+  const answer: FleetErrorResponse = { status, message, body }
   return new FleetApiError('fleet-api/refused', `HTTP ${status}: ${message}`, { answer })
 }
 
@@ -253,7 +253,7 @@ function clientOf(cluster: Omit<FakeCluster, 'client'>): FleetClient & AsyncDisp
         if (!units.has(name)) return 'no-such-unit' as const
         const stored = [...units].map(([each, unit]) => plannerUnit(each, unit))
         const told = explain({ machines, units: stored }, name)
-        return explanationOf(told)
+        return toApiUnitExplanation(told)
       }),
     readLog: (name, { machineId = '' } = {}, signal) =>
       request(`LOG ${name} ${machineId}`.trim(), signal, () =>
@@ -312,7 +312,7 @@ function tick(cluster: Omit<FakeCluster, 'client'>): void {
     isDrained: cluster.cordons.get(machine.id) === true,
   }))
   const state = { machines: planned, units: all.map(([name, stored]) => plannerUnit(name, stored)) }
-  for (const task of planCluster(withoutDrained(state)).tasks) {
+  for (const task of planCluster(withoutDrainedMachines(state)).tasks) {
     const stored = units.get(task.unit)
     if (stored === undefined) continue
     if (task.kind === 'unschedule') stored.cameFrom = task.machine
@@ -352,7 +352,7 @@ function act(
   return later(options, ordered)
 }
 
-const invocationAfter = ({ invocation = '0' }: UnitReport): string => String(Number(invocation) + 1)
+const invocationAfter = ({ invocation = '0' }: AgentUnitReport): string => String(Number(invocation) + 1)
 
 function started(options: readonly UnitOption[], unit: OnMachine, kind: 'start' | 'restart'): OnMachine {
   const { loadState, activeState, subState } = systemd(options, true)
@@ -371,7 +371,11 @@ function started(options: readonly UnitOption[], unit: OnMachine, kind: 'start' 
 }
 
 /** The agent's verdict on the start of a launched unit. `/bin/dies` exits within its first second. */
-function verdictOf(options: readonly UnitOption[], state: OnMachine['state'], { job, reason }: UnitReport): UnitStart {
+function verdictOf(
+  options: readonly UnitOption[],
+  state: OnMachine['state'],
+  { job, reason }: AgentUnitReport,
+): UnitStartResult {
   const isActive = state.activeState === 'active'
   if (job?.result === 'running' || (isActive && optionOf(options, 'ExecStart') === '/bin/dies'))
     return { status: 'pending' }
@@ -389,7 +393,7 @@ function stopped(options: readonly UnitOption[], unit: OnMachine): OnMachine {
     const reason = { kind: 'stop-refused', text: 'RefuseManualStop= is set', line: 'line 2: RefuseManualStop=yes' }
     return { ...unit, launched: false, report: { ...rest, job: { kind: 'stop', result: 'failed' }, reason } }
   }
-  const report: UnitReport = { ...rest, job: { kind: 'stop', result: 'done' } }
+  const report: AgentUnitReport = { ...rest, job: { kind: 'stop', result: 'done' } }
   return { ...unit, launched: false, state: systemd(options, false), report }
 }
 
@@ -413,7 +417,7 @@ function failed(options: readonly UnitOption[], unit: OnMachine, result: string)
 function troubleOf(
   options: readonly UnitOption[],
   { loadState, activeState, subState }: OnMachine['state'],
-): UnitReason | undefined {
+): UnitFailureReason | undefined {
   const program = optionOf(options, 'ExecStart')
   if (loadState !== 'loaded') return { kind: 'bad-setting', text: 'the unit has no ExecStart=', hint: 'add one' }
   if (activeState !== 'failed' && subState !== 'auto-restart') return undefined

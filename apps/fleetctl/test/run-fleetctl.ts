@@ -2,7 +2,7 @@
 
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { parseEndpoint } from '@cluster/fleet-api'
-import type { FoundFile, UnitFileReader } from '@cluster/fleet-ops'
+import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
 import { selectDropIns } from '../src/files/drop-in-files.ts'
@@ -12,7 +12,7 @@ import { createFakeCluster, type FakeCluster } from './fake-cluster.ts'
 export type World = {
   readonly cluster: FakeCluster
   /** Texts by path; other kinds of files as what reading them gives. */
-  readonly files: Map<string, string | FoundFile>
+  readonly files: Map<string, string | FileReadResult>
   /** Programs that were run, and how they answer. */
   readonly programs: string[][]
   runProgram: (argv: readonly string[], signal: AbortSignal) => Promise<number> | number | undefined

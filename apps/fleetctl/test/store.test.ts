@@ -1,4 +1,4 @@
-import type { FleetStore, FleetStoreMember } from '@cluster/fleet-api'
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { refusal } from './fake-cluster.ts'
 import { fleetctlIn, type World } from './run-fleetctl.ts'
@@ -23,7 +23,7 @@ const store = async (...words: readonly string[]) => await fleetctlIn(world, ['s
 const changes = (): readonly string[] => world.cluster.requests.filter((request) => /^(ADD|REMOVE)/.test(request))
 
 /** What the store is like at one look after the other; it stays as it is at the last. */
-function looks(...states: readonly FleetStore[]): void {
+function looks(...states: readonly FleetStoreMembership[]): void {
   let at = 0
   Object.defineProperty(world.cluster, 'store', { get: () => states[Math.min(at++, states.length - 1)] })
 }
@@ -39,7 +39,7 @@ describe('store status', () => {
     expect((await store('status')).stdout).toMatchSnapshot()
   })
 
-  it.each<[string, FleetStore]>([
+  it.each<[string, FleetStoreMembership]>([
     ['a member that is away', { mayFail: 0, members: [member(1), member(2), member(3, { behind: undefined })] }],
     [
       'one that has not started',
@@ -61,12 +61,12 @@ describe('store status', () => {
 })
 
 describe('store add', () => {
-  const before: FleetStore = { mayFail: 0, members: [member(1), member(2)] }
-  const late = (more: Partial<FleetStoreMember>): FleetStore => ({
+  const before: FleetStoreMembership = { mayFail: 0, members: [member(1), member(2)] }
+  const late = (more: Partial<FleetStoreMember>): FleetStoreMembership => ({
     mayFail: 0,
     members: [...before.members, member(3, { votes: false, ...more })],
   })
-  const whole: FleetStore = { mayFail: 1, members: [member(1), member(2), member(3)] }
+  const whole: FleetStoreMembership = { mayFail: 1, members: [member(1), member(2), member(3)] }
 
   it.each(['3c', '10.77.0.13', 'm3', 'https://10.77.0.13:2380', '10.77.0.13:2380'])(
     'takes %s, and ends when the member is a voter',

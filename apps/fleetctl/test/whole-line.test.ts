@@ -2,10 +2,10 @@
 import { type HttpListener, serve } from '@cluster/http'
 import { createTestCluster, type TestCluster } from '@cluster/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { openFleet } from '../src/open-fleet.ts'
+import { openFleetClient } from '../src/open-fleet.ts'
 import { createWorld, fleetctlWith } from './run-fleetctl.ts'
 
-const world = { ...createWorld(), openFleet }
+const world = { ...createWorld(), openFleet: openFleetClient }
 let cluster: TestCluster
 let listener: HttpListener
 

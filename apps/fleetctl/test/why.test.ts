@@ -1,6 +1,6 @@
-import { groupReasons } from '@cluster/fleet-ops'
+import { groupPlacementReasons } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
-import { renderReasons } from '../src/print/machine-reasons.ts'
+import { renderPlacementReasons } from '../src/print/machine-reasons.ts'
 import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
 
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/sleep infinity\n${lines.join('\n')}\n`
@@ -140,7 +140,7 @@ describe('a thousand machines', () => {
       line: { file: 'a.service', line: 4, text: 'X=y' },
     }))
   const render = (all: boolean, text: (index: number) => string) =>
-    renderReasons(groupReasons(many(text)), { cell: (id) => id, all })
+    renderPlacementReasons(groupPlacementReasons(many(text)), { cell: (id) => id, all })
 
   it('with the same verdict are one group, and the first ones are named', () => {
     expect(render(false, () => 'no disk')).toBe(

@@ -5,10 +5,10 @@
 
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { createNotifier, createProcessMetrics, type DaemonContext } from '@cluster/daemon'
-import { findPublicIp, isRestarting } from '@cluster/daemon/system'
+import { createProcessMetrics, createSystemdNotifier, type DaemonContext } from '@cluster/daemon'
+import { findPublicIp, isSystemdRestartingService } from '@cluster/daemon/system'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
-import { followTlsFiles, machineCrlFile } from '@cluster/http'
+import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { describeError, type Logger } from '@cluster/prelude'
@@ -22,12 +22,12 @@ import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
-import { openProcessUnits } from './process-units.ts'
-import { createRecordFile } from './record-file.ts'
+import { openProcessSupervisor } from './process-units.ts'
+import { createFileRecordStore } from './record-file.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
-export type ProcessInput = {
+export type FleetdProcessInput = {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly pid: number
   /** The directory that contains fleetd's bundled files. */
@@ -40,21 +40,21 @@ export type ProcessInput = {
 export async function composeFleetd(
   given: FleetdConfig,
   context: DaemonContext,
-  process: ProcessInput,
+  process: FleetdProcessInput,
   log: Logger,
 ): Promise<{ readonly fleet: Fleet; readonly ended: Promise<void> }> {
   const { signal, onClose } = context
   const clock = systemClock
   const random = systemRandom
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
-  const config = trustModule?.withTrustFiles(given) ?? given
+  const config = trustModule?.withTrustDirTlsDefaults(given) ?? given
   const listeners = chooseListeners(config, process)
   const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
   const metrics = await createProcessMetrics()
   const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   const wiring = { ...context, log, audit }
   // Start the join endpoint before opening the store, which may wait for members that need new certificates from it.
-  const trust = await trustModule?.openTrust(config, id, wiring)
+  const trust = await trustModule?.openMachineCertificates(config, id, wiring)
   const isAgent = await hasAgentRole(config)
 
   const units = await openUnits(config, id, process, log)
@@ -80,8 +80,8 @@ export async function composeFleetd(
       brake: brakePolicyOf(config),
       drainOnStop: config.drainOnStop,
     },
-    isRestarting,
-    records: createRecordFile(recordPath(config)),
+    isRestarting: isSystemdRestartingService,
+    records: createFileRecordStore(recordPath(config)),
     store: store.members,
     certificates: trust?.certificates(kv),
     readLog: (query) =>
@@ -110,7 +110,7 @@ export async function composeFleetd(
       }),
     )
   }
-  const notifier = createNotifier({ environment: process.environment, pid: process.pid, clock, log })
+  const notifier = createSystemdNotifier({ environment: process.environment, pid: process.pid, clock, log })
   await notifier.ready(`machine ${id}`)
   signal.addEventListener('abort', () => void notifier.stopping(), { once: true })
   const alive = notifier.keepAlive(signal)
@@ -124,9 +124,9 @@ export async function composeFleetd(
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
 
-function openUnits(config: FleetdConfig, id: string, process: ProcessInput, log: Logger): Promise<UnitManager> {
+function openUnits(config: FleetdConfig, id: string, process: FleetdProcessInput, log: Logger): Promise<UnitManager> {
   if (config.unitManager === 'process') {
-    return openProcessUnits(config, { id, programFolder: process.programFolder, log, clock: systemClock })
+    return openProcessSupervisor(config, { id, programFolder: process.programFolder, log, clock: systemClock })
   }
   return openDbusUnitManager({
     unitsDirectory: config.unitsDirectory,
@@ -155,21 +155,21 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     return { ...(await openEmbeddedStore(config, options)), addresses: () => [] }
   }
   const apiCrlFile = config.trustDir !== '' && config.etcdCafile === config.apiCafile ? config.apiCrlfile : ''
-  const tls = await followTlsFiles({
+  const tls = await readReloadableTlsFiles({
     keyFile: config.etcdKeyfile || undefined,
     certFile: config.etcdCertfile || undefined,
     caFile: config.etcdCafile || undefined,
     // A CRL is needed here, so that a revoked store member cannot keep telling this machine which units to run.
-    crlFile: config.etcdCrlfile || machineCrlFile(config.etcdCafile) || apiCrlFile || undefined,
+    crlFile: config.etcdCrlfile || defaultCrlFileForCa(config.etcdCafile) || apiCrlFile || undefined,
   })
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.
-  const known = config.trustDir === '' ? undefined : createRecordFile(join(config.trustDir, 'store-members'))
+  const known = config.trustDir === '' ? undefined : createFileRecordStore(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
     members: known && { before: await known.read(), keep: known.write },
-    memory: { path: apiPath, ...createRecordFile(apiPath) },
+    memory: { path: apiPath, ...createFileRecordStore(apiPath) },
     username: config.etcdUsername || undefined,
     password: config.etcdPassword.reveal(),
     tls,
@@ -189,5 +189,5 @@ export async function describeMachine(config: Pick<FleetdConfig, 'publicIp' | 'h
   return { hostName: config.hostName || hostname(), publicIp, metadata: Object.fromEntries(config.metadata) }
 }
 
-const userBus = (environment: ProcessInput['environment']): string =>
+const userBus = (environment: FleetdProcessInput['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`

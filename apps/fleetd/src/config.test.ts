@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import {
   brakePolicyOf,
   checkConfig,
-  declaration,
+  configDeclaration,
   type FleetdConfig,
   ineffectiveOptionWarnings,
   watchProbeIntervalMs,
@@ -12,13 +12,19 @@ import {
 
 const read = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<FleetdConfig> => {
   // A file that is not there, so that the machine's own configuration plays no part.
-  const outcome = await readConfig({ ...declaration, defaultFile: '/nonexistent/fleet.conf' }, { argv, environment })
+  const outcome = await readConfig(
+    { ...configDeclaration, defaultFile: '/nonexistent/fleet.conf' },
+    { argv, environment },
+  )
   if (outcome.kind === 'run') return outcome.values
   throw new Error('prints')
 }
 
 const check = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<void> => {
-  const outcome = await readConfig({ ...declaration, defaultFile: '/nonexistent/fleet.conf' }, { argv, environment })
+  const outcome = await readConfig(
+    { ...configDeclaration, defaultFile: '/nonexistent/fleet.conf' },
+    { argv, environment },
+  )
   if (outcome.kind === 'run') checkConfig(outcome)
 }
 
@@ -64,7 +70,7 @@ describe('the configuration', () => {
   ])('metadata %s is taken, and the log says what the syntax is', async (metadata, remark) => {
     const argv = ['--metadata', metadata]
     const outcome = await readConfig(
-      { ...declaration, defaultFile: '/nonexistent/fleet.conf' },
+      { ...configDeclaration, defaultFile: '/nonexistent/fleet.conf' },
       { argv, environment: {} },
     )
     expect(outcome.kind === 'run' && outcome.warnings).toEqual([

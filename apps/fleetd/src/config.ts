@@ -3,7 +3,7 @@
 import {
   booleanFlag,
   choiceFlag,
-  describeSource,
+  describeFlagSource,
   durationFlag,
   type FlagValues,
   integerFlag,
@@ -21,8 +21,8 @@ import {
   secretFlag,
 } from '@cluster/daemon'
 import { defaultPrefix } from '@cluster/fleet'
-import { defaultConfigFile, defaultProcessDirectory } from '@cluster/fleet-api'
-import { type BrakePolicy, defaultBrakePolicy, metadataWarnings } from '@cluster/scheduler'
+import { defaultConfigFile, defaultSupervisorDirectory } from '@cluster/fleet-api'
+import { defaultBrakePolicy, metadataWarnings, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import { parseNet4 } from '@cluster/subnet'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
@@ -110,7 +110,7 @@ const options = {
   }),
   processDir: pathFlag({
     help: 'directory for unit files, state and logs with unit_manager = process; only this user may write to it',
-    default: defaultProcessDirectory,
+    default: defaultSupervisorDirectory,
     validate: (path) => (path.startsWith('/') ? undefined : 'expected an absolute path'),
   }),
   processEnvironment: mapFlag({ help: 'environment variables for all units with unit_manager = process' }),
@@ -184,7 +184,7 @@ const options = {
 
 export type FleetdConfig = FlagValues<typeof options>
 
-export const declaration: ConfigDeclaration<typeof options> = {
+export const configDeclaration: ConfigDeclaration<typeof options> = {
   name: 'fleetd',
   version,
   summary: 'Places units on the machines of a cluster and runs them, through systemd or as processes.',
@@ -201,30 +201,37 @@ export const declaration: ConfigDeclaration<typeof options> = {
  */
 export function checkConfig({ values, sources }: Pick<Configuration<typeof options>, 'values' | 'sources'>): void {
   const { storeDir, storeListen, storeForceNewCluster, peers, trustDir, joinListen } = values
-  const at = (option: keyof FleetdConfig): string => describeSource(sources[option])
+  const at = (option: keyof FleetdConfig): string => describeFlagSource(sources[option])
   if (joinListen !== '' && (trustDir === '' || storeListen === '')) {
     const hint = 'let "fleetctl cluster init" write the configuration, or remove join_listen'
-    throw badConfig(`${at('joinListen')}: join_listen needs ${trustDir === '' ? 'trust_dir' : 'store_listen'}`, hint)
+    throw badConfigError(
+      `${at('joinListen')}: join_listen needs ${trustDir === '' ? 'trust_dir' : 'store_listen'}`,
+      hint,
+    )
   }
   if (storeForceNewCluster && sources.storeForceNewCluster.kind === 'file') {
     const hint = 'remove the line, and set FLEET_STORE_FORCE_NEW_CLUSTER=true for one start'
-    throw badConfig(`${at('storeForceNewCluster')}: store_force_new_cluster would drop all peers at each start`, hint)
+    throw badConfigError(
+      `${at('storeForceNewCluster')}: store_force_new_cluster would drop all peers at each start`,
+      hint,
+    )
   }
   if (storeDir === '' && peers.length > 0) {
-    throw badConfig(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
+    throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
   }
   if (storeDir !== '' && sources.etcdServers.kind !== 'default') {
     const hint = 'use either store_dir (the store runs inside fleetd) or etcd_servers (it runs elsewhere)'
     const both = `store_dir (${at('storeDir')}) and etcd_servers (${at('etcdServers')})`
-    throw badConfig(`${both} cannot be used together`, hint)
+    throw badConfigError(`${both} cannot be used together`, hint)
   }
   if (storeDir === '' && storeListen !== '') {
-    throw badConfig(`${at('storeListen')}: store_listen needs store_dir`, 'set store_dir, or remove store_listen')
+    throw badConfigError(`${at('storeListen')}: store_listen needs store_dir`, 'set store_dir, or remove store_listen')
   }
 }
 
 /** A `daemon/bad-config` error. */
-export const badConfig = (message: string, hint?: string) => new DaemonError('daemon/bad-config', message, { hint })
+export const badConfigError = (message: string, hint?: string) =>
+  new DaemonError('daemon/bad-config', message, { hint })
 
 /**
  * How often an idle watch checks that its store server is alive. The machine's heartbeat already does that three times
@@ -238,7 +245,9 @@ export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'
  * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
  * means exactly one third.
  */
-export function brakePolicyOf(config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>): BrakePolicy | 'off' {
+export function brakePolicyOf(
+  config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>,
+): RescheduleBrakePolicy | 'off' {
   const { brake, brakeShare, brakeWindow } = config
   if (!brake) return 'off'
   const isThird = brakeShare === options.brakeShare.default

@@ -9,14 +9,14 @@ import { createHttpClient, type HttpClient } from '@cluster/http'
 import { type EmbeddedMembers, openStore, readMemberStates } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet'
-import { createAgentGate } from '@cluster/trust'
+import { createAgentAuthorizer } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   chooseStoreListener,
   type FleetdContext,
   hostHeaderPolicyOf,
-  listenerTls,
+  loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
 import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
@@ -40,7 +40,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const clock = systemClock
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
-  const tls = listen?.isSecure && (await listenerTls(config, { allowedClients: 'machines' }))
+  const tls = listen?.isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'machines' }))
   const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
   // "fleetctl machine revoke" finds the store member of a machine by this name.
   const name = config.trustDir === '' ? config.hostName || hostname() : machine
@@ -67,7 +67,13 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     serve: listen,
     tls,
     access: hostHeaderPolicyOf(config),
-    gate: createAgentGate({ rights: agentRights, fleetPrefix, overlayPrefix: defaultNetworkPrefix, clock, audit }),
+    gate: createAgentAuthorizer({
+      rights: agentRights,
+      fleetPrefix,
+      overlayPrefix: defaultNetworkPrefix,
+      clock,
+      audit,
+    }),
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,
@@ -99,7 +105,7 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const chosen = findOwnPeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
-  const tls = isSecure && (await listenerTls(config, { allowedClients: 'peers' }))
+  const tls = isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'peers' }))
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
 

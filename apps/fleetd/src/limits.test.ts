@@ -1,7 +1,7 @@
 /** What docs/operating.md says of values in the store is what their readers hold to. */
 import { readFileSync } from 'node:fs'
 import { registryLimits } from '@cluster/fleet'
-import { answerSizeBytesMax } from '@cluster/kv-client'
+import { responseSizeBytesMax } from '@cluster/kv-client'
 import { configLengthMax, jsonDepthMax, leaseValueLengthMax } from '@cluster/subnet'
 import { expect, it } from 'vitest'
 
@@ -12,7 +12,7 @@ it('the operating guide lists the size limits of registry values', () => {
   const [, table = ''] = /^\| What fleetd and flanneld read from the store .*\n\|.*\n((?:\|.*\n)*)/m.exec(guide) ?? []
   const rows = table.trimEnd().split('\n')
   expect(rows.map((row) => row.split(' | ')[1])).toEqual([
-    size(answerSizeBytesMax),
+    size(responseSizeBytesMax),
     size(registryLimits.unitLengthMax),
     size(registryLimits.valueLengthMax),
     `${registryLimits.nameLengthMax} characters`,

@@ -1,18 +1,18 @@
 /** The addresses on which fleetd listens, and their TLS options. */
 import type { DaemonContext } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
-import { type AuditEntry, checkListener } from '@cluster/fleet'
+import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
 import {
-  type BrowserAccess,
-  followTlsFiles,
+  type AllowedHostsAndOrigins,
   type Handler,
   HttpError,
-  inheritedSockets,
   type ListenAddress,
   parseListenAddress,
+  readReloadableTlsFiles,
   renderListenAddress,
   type ServerTls,
   serve,
+  socketActivationSockets,
   tlsWarnings,
 } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
@@ -44,7 +44,7 @@ export function chooseListeners(
   { environment, pid }: { readonly environment: NodeJS.ProcessEnv; readonly pid: number },
 ): readonly FleetdListener[] {
   const configured = listen.map((text) => parseListener('listen', text, config))
-  const chosen = [...inheritedSockets(environment, pid), ...configured]
+  const chosen = [...socketActivationSockets(environment, pid), ...configured]
   return chosen.length === 0 ? [defaultListener] : chosen
 }
 
@@ -72,16 +72,16 @@ export function parseListener(option: string, text: string, config: ListenerConf
   // A listener on the network must authenticate its clients. The API and the join endpoint accept tokens; the store
   // needs client certificates.
   const isGuarded = isSecure && (['listen', 'join_listen'].includes(option) || apiCafile !== '')
-  if (!insecureAllowNetwork && !isGuarded) checkListener(address.value)
+  if (!insecureAllowNetwork && !isGuarded) assertLocalListener(address.value)
   return isSecure ? { ...address.value, isSecure } : address.value
 }
 
 /** The TLS options of a listener: all of them use the `api_*` files, and differ in the clients that they accept. */
-export const listenerTls = async (
+export const loadListenerTlsOptions = async (
   { apiCertfile, apiKeyfile, apiCafile, apiCrlfile }: FleetdConfig,
   clients: Pick<ServerTls, 'clientAuth' | 'allowedClients'>,
 ): Promise<ServerTls> => ({
-  ...(await followTlsFiles({
+  ...(await readReloadableTlsFiles({
     certFile: apiCertfile || undefined,
     keyFile: apiKeyfile || undefined,
     caFile: apiCafile || undefined,
@@ -97,7 +97,7 @@ const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =
   )
 
 /** The Host header check of all listeners. No cross-origin browser requests are allowed. */
-export const hostHeaderPolicyOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): BrowserAccess => ({
+export const hostHeaderPolicyOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): AllowedHostsAndOrigins => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
   settings: { hosts: 'host_whitelist' },
@@ -128,7 +128,7 @@ export async function serveApi(
     for (const warning of await tlsWarnings(files, dialledNames(listeners), Date.now())) log.warn(warning)
   }
   for (const { isSecure, ...listen } of listeners) {
-    const tls = isSecure && (await listenerTls(config, { clientAuth: config.clientAuth }))
+    const tls = isSecure && (await loadListenerTlsOptions(config, { clientAuth: config.clientAuth }))
     const listener = await serve(api, { listen, tls, access: hostHeaderPolicyOf(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })

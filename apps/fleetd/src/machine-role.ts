@@ -3,8 +3,8 @@
  */
 
 import { readTlsFiles } from '@cluster/http'
-import { readCertificate, roleOf } from '@cluster/pki'
-import { badConfig, type FleetdConfig } from './config.ts'
+import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { badConfigError, type FleetdConfig } from './config.ts'
 
 /**
  * The role comes from the client certificate for the store. Without `trust_dir` the store may not enforce roles, so
@@ -16,10 +16,10 @@ export async function hasAgentRole(config: FleetdConfig): Promise<boolean> {
   const { etcdCertfile: certFile, etcdKeyfile: keyFile } = config
   if (certFile === '' || keyFile === '' || (config.trustDir === '' && !config.disableEngine)) return false
   const { cert = '' } = await readTlsFiles({ certFile, keyFile })
-  if (roleOf(readCertificate(cert))?.role !== 'agent') return false
+  if (readCertificateRole(readCertificate(cert))?.role !== 'agent') return false
   const servesApi = config.apiCertfile === certFile && config.listen.some((one) => one.startsWith('https:'))
   const setting = config.storeDir !== '' ? 'store_dir' : servesApi ? 'listen with https://' : undefined
   if (setting === undefined) return true
   const hint = 'remove the setting; to keep the store, then paste the line of "fleetctl token create --store" here'
-  throw badConfig(`${setting} cannot be used: ${certFile} is the certificate of an agent`, hint)
+  throw badConfigError(`${setting} cannot be used: ${certFile} is the certificate of an agent`, hint)
 }

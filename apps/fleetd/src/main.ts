@@ -1,10 +1,10 @@
 /** The entry point of fleetd. SIGHUP reloads the options that need no restart. */
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { createLogger, exitCodeOf, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
+import { createLogger, exitCodeForError, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
 import { describeError } from '@cluster/prelude'
 import { composeFleetd, describeMachine } from './compose.ts'
-import { checkConfig, declaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
+import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 
 const input = { argv: process.argv.slice(2), environment: process.env }
 
@@ -17,7 +17,7 @@ const surroundings = {
 const levelOf = ({ verbosity }: FleetdConfig): LogLevel => (verbosity > 0 ? 'debug' : 'info')
 
 async function main(): Promise<void> {
-  const configuration = await readConfig(declaration, input)
+  const configuration = await readConfig(configDeclaration, input)
   if (configuration.kind === 'print') {
     process.stdout.write(configuration.text)
     return
@@ -25,7 +25,7 @@ async function main(): Promise<void> {
   checkConfig(configuration)
   const { values: config, warnings, file } = configuration
   const log = await createLogger({ name: 'fleetd', level: levelOf(config), format: config.logFormat })
-  log.info('fleetd starts', { version: declaration.version, configuration: file ?? 'none' })
+  log.info('fleetd starts', { version: configDeclaration.version, configuration: file ?? 'none' })
   for (const warning of [...warnings, ...ineffectiveOptionWarnings(config)]) log.warn('configuration', { warning })
 
   await runDaemon({
@@ -37,7 +37,7 @@ async function main(): Promise<void> {
       const composed = composeFleetd(config, context, surroundings, log)
       // Registered before start-up finishes, because SIGHUP terminates a daemon that has no reload handler.
       context.onReload(async () => {
-        const again = await readConfig(declaration, input)
+        const again = await readConfig(configDeclaration, input)
         if (again.kind === 'print') return
         log.setLevel(levelOf(again.values))
         for (const warning of again.warnings) log.warn('configuration', { warning })
@@ -52,5 +52,5 @@ async function main(): Promise<void> {
 
 main().catch((error: unknown) => {
   for (const line of describeError(error)) process.stderr.write(`fleetd: ${line}\n`)
-  process.exitCode = exitCodeOf(error)
+  process.exitCode = exitCodeForError(error)
 })

@@ -1,7 +1,7 @@
 import { type Logger, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { networkConfigOf, runOverlay, writeConfigIfAbsent } from './overlay.ts'
+import { renderFlannelConfig, runOverlay, writeConfigIfAbsent } from './overlay.ts'
 
 const options = { overlay: 'vxlan', overlayNetwork: '10.5.0.0/16' } as const
 const key = '/coreos.com/network/config'
@@ -10,7 +10,7 @@ it('writes the configuration of a new network, and leaves one that is there', as
   const kv = createModelKv({ clock: createManualClock() })
   const { signal } = new AbortController()
   await writeConfigIfAbsent(options, kv, silentLogger, signal)
-  expect((await kv.get(key))?.value).toBe(networkConfigOf(options))
+  expect((await kv.get(key))?.value).toBe(renderFlannelConfig(options))
   const said: string[] = []
   const log = { ...silentLogger, info: (message: string) => said.push(message) }
   await writeConfigIfAbsent({ ...options, overlay: 'host-gw' }, kv, log, signal)

@@ -2,7 +2,7 @@
 
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { createFlannel, type FindExternal, type SubnetFile } from '@cluster/flannel'
+import { createFlannel, type ExternalInterfaceFinder, type SubnetFile } from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openKernel, openUdpTunnel } from '@cluster/linux-net'
@@ -76,7 +76,7 @@ async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: A
 }
 
 /** The flannel configuration for a new network. An existing configuration in the store takes precedence. */
-export const networkConfigOf = (config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
+export const renderFlannelConfig = (config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
   JSON.stringify({ Network: config.overlayNetwork, Backend: { Type: config.overlay } })
 
 /**
@@ -90,7 +90,7 @@ export async function writeConfigIfAbsent(
   signal: AbortSignal,
 ): Promise<void> {
   const key = `${prefix}/config`
-  const wanted = networkConfigOf(config)
+  const wanted = renderFlannelConfig(config)
   const written = await kv.put(key, wanted, { onlyIf: { kind: 'absent' }, signal })
   if (written.ok) {
     log.info('network configuration written', { key, value: wanted })
@@ -101,7 +101,7 @@ export async function writeConfigIfAbsent(
   if (found !== wanted) log.info('the store already has a network configuration; the options are not used', fields)
 }
 
-function findExternalFor({ overlayIface, publicIp }: OverlayConfig): FindExternal {
+function findExternalFor({ overlayIface, publicIp }: OverlayConfig): ExternalInterfaceFinder {
   const interfaces = overlayIface === '' ? [] : [overlayIface]
   return async (signal) => {
     const { device, mtu, address } = await findExternalInterface({ clock: systemClock, interfaces, signal })

@@ -6,7 +6,7 @@ import type { Clock, Logger } from '@cluster/prelude'
 import { createProcessUnitManager, type ProcessUnitManager } from '@cluster/supervisor'
 import type { FleetdConfig } from './config.ts'
 
-export type ProcessUnitsSettings = {
+export type ProcessSupervisorSettings = {
   /** The machine ID. It is the value of `%m`, and fleetctl uses it to find the logs of this machine's units. */
   readonly id: string
   /** The directory that contains the bundled supervisor program. */
@@ -22,9 +22,9 @@ export type ProcessUnitsSettings = {
  * @throws SystemdError `systemd/unavailable`, `systemd/directory`
  * @throws FleetError `fleet/local-record`
  */
-export async function openProcessUnits(
+export async function openProcessSupervisor(
   { processDir, processEnvironment, hostName }: Pick<FleetdConfig, 'processDir' | 'processEnvironment' | 'hostName'>,
-  { id, programFolder, log, clock }: ProcessUnitsSettings,
+  { id, programFolder, log, clock }: ProcessSupervisorSettings,
 ): Promise<ProcessUnitManager> {
   const units = await createProcessUnitManager({
     directory: processDir,

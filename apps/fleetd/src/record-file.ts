@@ -2,11 +2,11 @@
 
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { FleetError, type RecordStore } from '@cluster/fleet'
+import { type CheckpointStorage, FleetError } from '@cluster/fleet'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 
 /** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
-export function createRecordFile(path: string): RecordStore {
+export function createFileRecordStore(path: string): CheckpointStorage {
   return {
     read: () =>
       readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {

@@ -1,5 +1,5 @@
 import { createServer } from 'node:http'
-import { identityOf } from '@cluster/kv-server'
+import { deriveMemberAndClusterId } from '@cluster/kv-server'
 import { silentLogger } from '@cluster/prelude'
 import { freePort } from '@cluster/testing/support/free-port'
 import { expect, it } from 'vitest'
@@ -33,7 +33,7 @@ it('bootstrapping members can start one after the other without waiting for each
   /** What the first says, of a cluster that these have founded. */
   const joinsWhen = async (founders: readonly string[]) => {
     const ids = founders.map((url) =>
-      identityOf({ peerUrls: [url], clusterToken: 'fleet', founders: founders.map((one) => [one]) }),
+      deriveMemberAndClusterId({ peerUrls: [url], clusterToken: 'fleet', founders: founders.map((one) => [one]) }),
     )
     const members = founders.map((url, index) => `{"id":${BigInt(`0x${ids[index]?.memberId}`)},"peerURLs":["${url}"]}`)
     await using server = createServer((_, answer) =>

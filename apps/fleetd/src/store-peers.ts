@@ -6,17 +6,17 @@
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
-import { createHttpClient, hostOf, type ListenAddress, type PeerTls } from '@cluster/http'
+import { createHttpClient, type ListenAddress, type PeerTls, urlHostname } from '@cluster/http'
 import {
+  type ClusterJoinInfo,
+  deriveMemberAndClusterId,
   type EmbeddedMembers,
-  findCluster,
-  hasLog,
-  identityOf,
-  type JoinedCluster,
+  fetchClusterToJoin,
+  hasRaftLog,
   type ServerOptions,
 } from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
-import { createRecordFile } from './record-file.ts'
+import { createFileRecordStore } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */
 export type StorePeers = {
@@ -45,7 +45,7 @@ export function findOwnPeer(
 ): { readonly own: string; readonly urls: readonly string[] } {
   const urls = peers.map(urlOf)
   const named = urls.filter((url) => url === urlOf(peerAddress))
-  const local = urls.filter((url) => URL.canParse(url) && addresses.includes(hostOf(url)))
+  const local = urls.filter((url) => URL.canParse(url) && addresses.includes(urlHostname(url)))
   const [own, another] = peerAddress === '' ? local : named
   if (own !== undefined && another === undefined) return { own, urls }
   const found = peerAddress !== '' ? `not ${peerAddress}` : own === undefined ? 'none is' : `${local.join(' and ')} are`
@@ -66,8 +66,8 @@ export async function resolveMembership(
 ): Promise<Pick<ServerOptions, 'member' | 'peerPort'>> {
   const { own, urls, listen, tls } = peers
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
-  const { memberId, clusterId } = identityOf(founding)
-  const running = hasLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
+  const { memberId, clusterId } = deriveMemberAndClusterId(founding)
+  const running = hasRaftLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
   // A peer answers even while it is still bootstrapping. If this member took it for a running cluster and waited to be
   // added, each would wait for the other.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
@@ -79,7 +79,7 @@ export async function resolveMembership(
 
 const askEveryMs = 1000
 
-const peersFile = (directory: string) => createRecordFile(`${resolve(directory)}.peers`)
+const peersFile = (directory: string) => createFileRecordStore(`${resolve(directory)}.peers`)
 
 /**
  * Saves the member list next to the data directory until the signal fires. The first machine has only itself in
@@ -102,7 +102,7 @@ export async function persistPeerUrls(directory: string, members: EmbeddedMember
  * Finds the cluster that the other peers already run, and waits until this member has been added to it. Returns
  * undefined if no peer answers, in which case this member bootstraps a new cluster.
  */
-async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting): Promise<JoinedCluster | undefined> {
+async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting): Promise<ClusterJoinInfo | undefined> {
   const { own, urls, tls, onlyJoins } = peers
   const { log, clock, signal } = waiting
   const remembered = (await peersFile(directory).read())?.match(/\S+/g) ?? []
@@ -115,7 +115,7 @@ async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting)
   let told: string | undefined
   for (;;) {
     try {
-      return await findCluster({ peerUrls: [own], others, client })
+      return await fetchClusterToJoin({ peerUrls: [own], others, client })
     } catch (error) {
       if (!isClusterError(error)) throw error
       if (error.code === 'kv-server/no-answer' && !onlyJoins && told === undefined) return undefined

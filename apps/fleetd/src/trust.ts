@@ -6,20 +6,20 @@ import { serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
-import { machineFilesIn, openTrustManager } from '@cluster/trust/files'
-import { badConfig, type FleetdConfig } from './config.ts'
+import { openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { badConfigError, type FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   chooseStoreListener,
   type FleetdContext,
   hostHeaderPolicyOf,
-  listenerTls,
+  loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
 
 /** Fills in the TLS file options that are not set with the files in `trust_dir`. */
-export function withTrustFiles(config: FleetdConfig): FleetdConfig {
-  const { certFile, keyFile, caFile, crlFile } = machineFilesIn(config.trustDir)
+export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
+  const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(config.trustDir)
   const hasOwn = config.apiCertfile !== ''
   return {
     ...config,
@@ -34,11 +34,11 @@ export function withTrustFiles(config: FleetdConfig): FleetdConfig {
  *
  * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
  */
-export async function openTrust(config: FleetdConfig, machine: string, wiring: FleetdContext) {
+export async function openMachineCertificates(config: FleetdConfig, machine: string, wiring: FleetdContext) {
   const common = { machine, lifetimeMs: config.certificateLife, clock }
   const options = { ...common, random, log: wiring.log }
   const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
-    throw error instanceof TrustError ? badConfig(error.message, error.hint) : error
+    throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
   if (config.joinListen !== '') await serveJoins(config, manager, wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
@@ -65,7 +65,7 @@ async function serveJoins(
   if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)
   const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
   const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
-  const tls = await listenerTls(config, { clientAuth: 'none' })
+  const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
   const listener = await serve(handler, { listen, tls, access: hostHeaderPolicyOf(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })

@@ -7,13 +7,13 @@ import { type CommandDeclaration, type Flags, type FlagValues, renderLines } fro
 import type { V2Api } from '@cluster/kv-client'
 import type { Context } from './command.ts'
 import { kvctlCommand } from './define-command.ts'
-import { kvctlError, printPlainFailure, refusalOf } from './failure.ts'
-import { totalDeadline, withApi } from './open-api.ts'
+import { asServerErrorResponse, kvctlError, printBareErrorMessage } from './failure.ts'
+import { totalTimeoutSignal, withEtcdV2Client } from './open-api.ts'
 
 /** A client, with the command's context. Each call of `deadline` starts `--total-timeout` anew. */
 type Session = V2Api & { readonly context: Context; readonly deadline: () => { readonly signal: AbortSignal } }
 
-export type AdminDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
+export type AdminCommandDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
   /** Checks the flags before the operands are checked. @throws KvctlError */
   readonly validate?: (flags: FlagValues<F>) => unknown
   /** The error message if the number of operands differs from the number of placeholders in `usage`. */
@@ -26,7 +26,7 @@ export type AdminDeclaration<F extends Flags> = Omit<CommandDeclaration<Context,
 export const adminCommand = <F extends Flags = Record<never, never>>(
   name: string,
   summary: string,
-  { validate, operandsMessage = 'No arguments accepted', run, ...declaration }: AdminDeclaration<F>,
+  { validate, operandsMessage = 'No arguments accepted', run, ...declaration }: AdminCommandDeclaration<F>,
 ) => ({
   name,
   summary,
@@ -35,24 +35,24 @@ export const adminCommand = <F extends Flags = Record<never, never>>(
     run: async (context, { args, flags }) => {
       validate?.(flags)
       if (args.length !== (declaration.usage?.split(' ').length ?? 0)) throw kvctlError(operandsMessage)
-      return await withPlainFailures(context, (session) => run(session, args, flags))
+      return await runAdminRequest(context, (session) => run(session, args, flags))
     },
   }),
 })
 
-/** Like `withApi`, but prints the lines that `use` returns, or its failure. */
-export async function withPlainFailures(
+/** Like `withEtcdV2Client`, but prints the lines that `use` returns, or its failure. */
+export async function runAdminRequest(
   context: Context,
   use: (session: Session) => Promise<readonly string[]>,
 ): Promise<number> {
   let failure: number | undefined
-  const exit = await withApi(context, async (api) => {
+  const exit = await withEtcdV2Client(context, async (api) => {
     try {
-      const lines = await use({ ...api, context, deadline: () => ({ signal: totalDeadline(context) }) })
+      const lines = await use({ ...api, context, deadline: () => ({ signal: totalTimeoutSignal(context) }) })
       context.io.stdout.write(renderLines(lines))
     } catch (error) {
       if (context.signal.aborted) throw error
-      failure = printPlainFailure(context, error)
+      failure = printBareErrorMessage(context, error)
     }
   })
   return failure ?? exit
@@ -64,5 +64,5 @@ export async function withPlainFailures(
 export const resourceExists = (lookup: Promise<unknown>): Promise<boolean> =>
   lookup.then(
     () => true,
-    (error: unknown) => (refusalOf(error) === undefined ? Promise.reject(error) : false),
+    (error: unknown) => (asServerErrorResponse(error) === undefined ? Promise.reject(error) : false),
   )

@@ -6,15 +6,15 @@
 import {
   builtInFlags,
   type CommandEntry,
+  createInvocation,
   type FlagDialect,
   type FlagError,
   goSyntax,
-  invocationOf,
   type LoadedCommand,
   loadCommand,
   parseFlags,
 } from '@cluster/cli'
-import { type Context, exitCode, type Ports } from './command.ts'
+import { type Context, exitCode, type SystemPorts } from './command.ts'
 import { etcdctlCommands } from './commands.ts'
 import { globalFlags } from './flags.ts'
 import { renderCommandHelp, renderProgramHelp } from './help.ts'
@@ -26,7 +26,7 @@ const { help } = builtInFlags
 const programFlags = { ...globalFlags, help, version: { ...builtInFlags.version, short: 'v' } }
 
 /** Runs the command that `argv` names and returns the exit code. */
-export async function runAsEtcdctl(argv: readonly string[], surroundings: Ports): Promise<number> {
+export async function runAsEtcdctl(argv: readonly string[], surroundings: SystemPorts): Promise<number> {
   const page = renderProgramHelp(etcdctlCommands, programFlags)
   const parsed = parseFlags(programFlags, argv, etcdctlDialect)
   if (!parsed.ok) return incorrectUsage(surroundings, parsed.error, page)
@@ -62,17 +62,17 @@ async function dispatch(context: Context, level: Level, [word, ...words]: readon
     return await dispatch(context, { commands: command.subcommands, page, path }, parsed.value.args)
   }
   const flags = { ...command.flags, help }
-  const parsed = parseFlags(flags, flagsFirst(words), etcdctlDialect)
+  const parsed = parseFlags(flags, moveFlagsBeforeOperands(words), etcdctlDialect)
   if (!parsed.ok) return incorrectUsage(context, parsed.error, `${page}\n`)
   if (parsed.value.values.help) return show(context, page)
-  return await command.run(context, invocationOf(flags, parsed.value))
+  return await command.run(context, createInvocation(flags, parsed.value))
 }
 
 /**
  * Reorders a command's arguments as etcdctl does: everything from the first flag up to `--` moves before the leading
  * operands. `--` and the arguments after it stay in place.
  */
-export function flagsFirst(words: readonly string[]): readonly string[] {
+export function moveFlagsBeforeOperands(words: readonly string[]): readonly string[] {
   const terminator = words.indexOf('--')
   const end = terminator === -1 ? words.length : terminator
   const firstFlag = words.slice(0, end).findIndex((word) => word.startsWith('-'))
@@ -82,13 +82,13 @@ export function flagsFirst(words: readonly string[]): readonly string[] {
 
 const noTopic = (word: string): string => `No help topic for '${word}'\n`
 
-function show({ io }: Ports, text: string): number {
+function show({ io }: SystemPorts, text: string): number {
   io.stdout.write(text)
   return exitCode.done
 }
 
 /** etcdctl exits with 0 after a usage error, and scripts rely on that: tools/vectors/sets/etcdctl-v2/set-get.json. */
-function incorrectUsage({ io }: Ports, error: FlagError, page: string): number {
+function incorrectUsage({ io }: SystemPorts, error: FlagError, page: string): number {
   const first =
     error.kind === 'mixed-aliases'
       ? `Cannot use two forms of the same flag: ${error.flag} ${error.other}`

@@ -13,7 +13,7 @@ export type ProgramName = 'etcdctl' | 'kvctl'
 export type SpawnResult = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
 
 /** The program's ports to the outside world. `main.ts` passes the real ones, and tests pass fakes. */
-export type Ports = {
+export type SystemPorts = {
   readonly program: ProgramName
   readonly io: Io
   readonly clock: Clock
@@ -28,7 +28,7 @@ export type Ports = {
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 
-export type Context = Ports & { readonly globals: GlobalFlags }
+export type Context = SystemPorts & { readonly globals: GlobalFlags }
 
 /** Exit codes of etcdctl (docs/rules/etcd-v2.md §7.2). */
 export const exitCode = {

@@ -41,15 +41,23 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   [
     'reset-clock',
     'Correct a wrong time of the cluster',
-    async () => (await import('./commands/reset-clock.ts')).resetClock,
+    async () => (await import('./commands/reset-clock.ts')).resetStoreClockCommand,
   ],
   [
     'completion',
     'Print a script that completes commands in your shell',
     async () => (await import('./commands/completion.ts')).completionCommand(kvctl),
   ],
-  ['dump', 'Print the content of a data directory', async () => (await import('./commands/dump.ts')).dump],
-  ['check', 'Look for damage in a data directory', async () => (await import('./commands/check.ts')).check],
+  [
+    'dump',
+    'Print the content of a data directory',
+    async () => (await import('./commands/dump.ts')).dumpDataDirCommand,
+  ],
+  [
+    'check',
+    'Look for damage in a data directory',
+    async () => (await import('./commands/check.ts')).checkDataDirCommand,
+  ],
 ]
 
 /** The names that etcdctl v3 and other programs have for a command. The usage error suggests ours. */

@@ -7,7 +7,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
-import { closeLogAfter, createDataDirectory, randomIdentity } from './create-data-directory.ts'
+import { createDataDirectory, randomClusterAndMemberIds, runThenCloseLog } from './create-data-directory.ts'
 import { inspectDirectory } from './data-directory.ts'
 import { kvctlError } from './failure.ts'
 
@@ -55,10 +55,10 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
   await mkdir(to, { mode: 0o700 })
   const { log } = openLog({
     directory: to,
-    identity: { ...identity, ...randomIdentity() },
+    identity: { ...identity, ...randomClusterAndMemberIds() },
     segmentSizeBytes,
   })
-  return await closeLogAfter(log, async () => {
+  return await runThenCloseLog(log, async () => {
     if (snapshot !== undefined) {
       if (!(await copySnapshot(from, to, snapshot))) return false
       log.release(snapshot, snapshot.index)

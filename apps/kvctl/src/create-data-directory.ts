@@ -42,12 +42,12 @@ async function refuseFilled(directory: string): Promise<void> {
 }
 
 /** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */
-export const randomIdentity = () => ({ clusterId: newId(), memberId: newId() })
+export const randomClusterAndMemberIds = () => ({ clusterId: newId(), memberId: newId() })
 
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
 /** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
-export async function closeLogAfter<T>(log: Log, work: () => Promise<T>): Promise<T> {
+export async function runThenCloseLog<T>(log: Log, work: () => Promise<T>): Promise<T> {
   const result = await work().catch((error: unknown) => {
     try {
       log.close()

@@ -1,9 +1,9 @@
 /** Reads a store's data directory without opening or locking it, so the store may be running. Formats: docs/formats. */
 
-import { memberCommandsOf } from '@cluster/kv-server/entry'
+import { entryToMemberCommands } from '@cluster/kv-server/entry'
 import { type Command, createRestore, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
 import { isClusterError } from '@cluster/prelude'
-import { entryDataHeadBytes, entryKind, timeOfEntry } from '@cluster/replica/formats'
+import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/formats'
 import {
   createNodeDisk,
   type InspectedSnapshot,
@@ -42,13 +42,16 @@ export function decodeLogEntry(entry: LogEntry): DecodedEntry {
   try {
     if (kind === entryKind.empty && data.length === 0) return { kind: 'empty' }
     if (kind === entryKind.empty || kind === entryKind.configuration) {
-      return { kind: 'members', change: JSON.parse(new TextDecoder().decode(data)), commands: memberCommandsOf(entry) }
+      return {
+        kind: 'members',
+        change: JSON.parse(new TextDecoder().decode(data)),
+        commands: entryToMemberCommands(entry),
+      }
     }
     if (kind !== entryKind.command) return { kind: 'unknown', what: `kind ${kind}, which this version does not know` }
-    if (data.length < entryDataHeadBytes)
-      return { kind: 'unknown', what: `${data.length} bytes, too few for a command` }
-    const timeMs = timeOfEntry(new DataView(data.buffer, data.byteOffset), 0)
-    return { kind: 'command', timeMs, command: decodeCommand(data.subarray(entryDataHeadBytes)) }
+    if (data.length < entryHeaderBytes) return { kind: 'unknown', what: `${data.length} bytes, too few for a command` }
+    const timeMs = readProposalTimeMs(new DataView(data.buffer, data.byteOffset), 0)
+    return { kind: 'command', timeMs, command: decodeCommand(data.subarray(entryHeaderBytes)) }
   } catch (error) {
     return { kind: 'unknown', what: messageOf(error) }
   }

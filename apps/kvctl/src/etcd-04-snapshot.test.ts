@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { keysOfSnapshot } from './etcd-04-snapshot.ts'
+import { parseEtcd04SnapshotKeys } from './etcd-04-snapshot.ts'
 
 const file = (value: string, more: object = {}) => ({ Value: value, Children: null, ...more })
 const directory = (children: object) => ({ Value: '', Children: children, ExpireTime: '0001-01-01T00:00:00Z' })
@@ -25,10 +25,10 @@ it.each([
   ['the JSON of a store', JSON.stringify(store)],
   ['a snapshot around it', wrapped],
   ['a snapshot with its checksum', `0badcafe\n${wrapped}`],
-])('reads %s', (_, text) => expect(keysOfSnapshot(text, [])).toEqual({ ok: true, value: keys }))
+])('reads %s', (_, text) => expect(parseEtcd04SnapshotKeys(text, [])).toEqual({ ok: true, value: keys }))
 
 it('adds hidden keys that are named', () =>
-  expect(keysOfSnapshot(wrapped, ['/_etcd/'])).toEqual({
+  expect(parseEtcd04SnapshotKeys(wrapped, ['/_etcd/'])).toEqual({
     ok: true,
     value: [...keys, { key: '/_etcd/config', value: 'hidden' }],
   }))
@@ -39,4 +39,4 @@ it.each([
   ['no store', '{}', []],
   ['a state that is none', '{"state":"bm8="}', []],
   ['a hidden key that is not there', wrapped, ['/_x']],
-])('refuses %s', (_, text, hidden) => expect(keysOfSnapshot(text, hidden).ok).toBe(false))
+])('refuses %s', (_, text, hidden) => expect(parseEtcd04SnapshotKeys(text, hidden).ok).toBe(false))

@@ -7,7 +7,10 @@ import { type EtcdNode, parseEtcdNode, parseEtcdStore } from './etcd-node.ts'
 import type { ImportedKey } from './imported-keys.ts'
 
 /** Returns a snapshot's keys in name order. Hidden keys are omitted unless they are below a path in `hidden`. */
-export function keysOfSnapshot(text: string, hidden: readonly string[]): Result<readonly ImportedKey[], string> {
+export function parseEtcd04SnapshotKeys(
+  text: string,
+  hidden: readonly string[],
+): Result<readonly ImportedKey[], string> {
   const outer = parseEtcdStore(text.replace(/^[0-9a-fA-F]{8}\n/, ''))
   if (outer === undefined) return err('it is not JSON: expected a snapshot of etcd 0.4')
   const store = outer.state === undefined ? outer : parseEtcdStore(Buffer.from(outer.state, 'base64').toString())

@@ -6,10 +6,10 @@
  */
 
 import { statusText } from '@cluster/http'
-import { isV2ApiError, type V2ApiError, type V2Attempt } from '@cluster/kv-client'
+import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
 import { match, P } from 'ts-pattern'
-import { exitCode, type Ports } from './command.ts'
+import { exitCode, type SystemPorts } from './command.ts'
 import { errnoTexts } from './file-errors.ts'
 
 type KvctlErrorCode =
@@ -37,10 +37,10 @@ export const kvctlError = (message: string, hint?: string): KvctlError =>
   new KvctlError('kvctl/failed', message, { hint })
 
 /** The server's error response, if `error` is one; `undefined` for any other error. */
-export const refusalOf = (error: unknown) =>
+export const asServerErrorResponse = (error: unknown) =>
   isV2ApiError(error) && error.failure.kind === 'refused' ? error.failure.refusal : undefined
 
-type Told = Pick<Ports, 'io' | 'program'>
+type Told = Pick<SystemPorts, 'io' | 'program'>
 
 /** Prints a command's error and returns the exit code, which is 4 for errors from the store or the connection. */
 export function printFailure(told: Told, error: unknown, storeExit: number = exitCode.serverError): number {
@@ -64,7 +64,7 @@ export function printFailure(told: Told, error: unknown, storeExit: number = exi
 }
 
 /** Prints an error as the member, user and role commands do: the bare message, with exit code 1. */
-export function printPlainFailure(told: Told, error: unknown): number {
+export function printBareErrorMessage(told: Told, error: unknown): number {
   if (!isV2ApiError(error)) return printFailure(told, error)
   told.io.stderr.write(`${describeFailure(error)}\n`)
   printRemedy(told, error)
@@ -89,7 +89,7 @@ function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): v
 }
 
 /** An HTTPS connection that closes early usually has a certificate problem, and the error carries the remedy. */
-function tlsRemedy(attempt: V2Attempt): string | undefined {
+function tlsRemedy(attempt: V2EndpointFailure): string | undefined {
   if (attempt.kind !== 'unreachable' || !attempt.endpoint.startsWith('https:')) return undefined
   const { error } = attempt
   const isTls = isClusterError(error, 'http/tls') || isClusterError(error, 'http/connection-reset')
@@ -149,7 +149,7 @@ const connectionCodes: ReadonlySet<string> = new Set([
 const codeOf = (error: unknown): string => (isClusterError(error) ? error.code : '')
 
 /** Describes in one line why an endpoint did not answer. */
-const describeAttempt = (attempt: V2Attempt): string =>
+const describeAttempt = (attempt: V2EndpointFailure): string =>
   match(attempt)
     .with(
       { kind: 'server-error', status: P.union(500, 503) },

@@ -1,7 +1,7 @@
 import { gnuSyntax, parseFlags, repeatedFlag } from '@cluster/cli'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { etcdctlDialect, flagsFirst } from './as-etcdctl.ts'
+import { etcdctlDialect, moveFlagsBeforeOperands } from './as-etcdctl.ts'
 import { kvctl } from './commands.ts'
 import { globalFlags, goIntegerFlag } from './flags.ts'
 
@@ -124,14 +124,14 @@ it.each([
     ['-r', '/k', '--', 'sh', '-c'],
   ],
   [[], []],
-])('%j becomes %j', (words, expected) => expect(flagsFirst(words)).toEqual(expected))
+])('%j becomes %j', (words, expected) => expect(moveFlagsBeforeOperands(words)).toEqual(expected))
 
 it('no argument list makes the parser throw', () =>
   fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.string(), fc.constantFrom('--', '-o', '--ttl=', '--ttl', '-5', '--debug'))),
       (words) => {
-        for (const parsed of [parseFlags(flags, flagsFirst(words), etcdctlDialect), parseAsKvctl(words)]) {
+        for (const parsed of [parseFlags(flags, moveFlagsBeforeOperands(words), etcdctlDialect), parseAsKvctl(words)]) {
           if (parsed.ok) expect(parsed.value.args.length).toBeLessThanOrEqual(words.length)
         }
       },

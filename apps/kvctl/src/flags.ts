@@ -11,8 +11,8 @@ import {
   type Flag,
   type FlagOptions,
   type FlagValues,
-  orExpected,
   stringFlag,
+  toFlagParseResult,
 } from '@cluster/cli'
 import { parseGoDuration, parseGoInteger, renderGoDuration } from '@cluster/go-text'
 
@@ -20,7 +20,7 @@ import { parseGoDuration, parseGoInteger, renderGoDuration } from '@cluster/go-t
 export const goIntegerFlag = (options: FlagOptions<bigint>): Flag<bigint> =>
   defineFlag(
     { default: 0n, ...options },
-    { placeholder: 'N', parse: (text) => orExpected(parseGoInteger(text), 'a whole number'), render: String },
+    { placeholder: 'N', parse: (text) => toFlagParseResult(parseGoInteger(text), 'a whole number'), render: String },
   )
 
 /** A duration in milliseconds. Unlike `durationFlag`, it may be negative, as in etcdctl. */
@@ -29,7 +29,7 @@ const goDurationFlag = (options: FlagOptions<number>): Flag<number> =>
     { default: 0, ...options },
     {
       placeholder: 'TIME',
-      parse: (text) => orExpected(parseGoDuration(text), 'a duration such as 5s or 1m30s'),
+      parse: (text) => toFlagParseResult(parseGoDuration(text), 'a duration such as 5s or 1m30s'),
       render: renderGoDuration,
     },
   )

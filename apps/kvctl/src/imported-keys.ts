@@ -2,7 +2,7 @@
 
 import type { V2Node } from '@cluster/kv-client'
 import type { Store, StorePath } from '@cluster/kv-store/v2'
-import { textOf } from '@cluster/prelude'
+import { decodeUtf8ByteString } from '@cluster/prelude'
 
 export type ImportedKey = {
   readonly key: string
@@ -16,7 +16,7 @@ export type ImportedKey = {
 }
 
 /** Yields a store's keys, including hidden ones, and the directories that writing those keys would not recreate. */
-export function* keysOfStore(store: Store, directory: StorePath = '/1'): Generator<ImportedKey> {
+export function* walkStoreKeys(store: Store, directory: StorePath = '/1'): Generator<ImportedKey> {
   // Iterative, because clients controlled the depth of the tree.
   const open: StorePath[] = [directory]
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
@@ -24,15 +24,15 @@ export function* keysOfStore(store: Store, directory: StorePath = '/1'): Generat
     const value = store.valueOf(path)
     const expiresMs = store.deadlineOf(path)
     if (path !== directory && (names === undefined || names.length === 0 || expiresMs !== undefined)) {
-      const key = textOf(path.slice(directory.length))
+      const key = decodeUtf8ByteString(path.slice(directory.length))
       yield { key, value: value === undefined ? undefined : Buffer.from(value, 'latin1'), expiresMs }
     }
     for (const name of names ?? []) open.push(`${path}/${name}`)
   }
 }
 
-/** Like `keysOfStore`, for a tree that a server returned. */
-export function* keysOfNode(root: V2Node): Generator<ImportedKey> {
+/** Like `walkStoreKeys`, for a tree that a server returned. */
+export function* walkNodeKeys(root: V2Node): Generator<ImportedKey> {
   const open = [root]
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     const { key, value, isDirectory, nodes, expiration } = node

@@ -4,7 +4,7 @@ import type { V2Api, V2Event } from '@cluster/kv-client'
 import type { Context } from './command.ts'
 import { kvctlCommand } from './define-command.ts'
 import { badArgument } from './failure.ts'
-import { totalDeadline, withApi } from './open-api.ts'
+import { totalTimeoutSignal, withEtcdV2Client } from './open-api.ts'
 import { printEvent } from './print-event.ts'
 
 type KeyRequest<F extends Flags> = {
@@ -21,13 +21,13 @@ type KeyDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run
 }
 
 /** Returns the first operand, a key. @throws KvctlError `kvctl/bad-argument` */
-export function requireKey([key]: readonly string[]): string {
+export function requireKeyArgument([key]: readonly string[]): string {
   if (key === undefined) throw badArgument('key required')
   return key
 }
 
 /** Declares a command that takes `KEY`. With `argsMax: 2`, it also takes a value: the second operand, or else stdin. */
-export const keyCommand = <F extends Flags = Record<never, never>>({
+export const defineKeyCommand = <F extends Flags = Record<never, never>>({
   send,
   argsMax = 1,
   ...declaration
@@ -37,10 +37,10 @@ export const keyCommand = <F extends Flags = Record<never, never>>({
     argsMax,
     ...declaration,
     run: async (context, { flags, args }) => {
-      const key = requireKey(args)
+      const key = requireKeyArgument(args)
       const value = argsMax === 1 ? '' : (args[1] ?? (await readStdin(context)))
-      return await withApi(context, async ({ keys }) => {
-        const event = await send(keys, { key, value, flags, signal: totalDeadline(context) })
+      return await withEtcdV2Client(context, async ({ keys }) => {
+        const event = await send(keys, { key, value, flags, signal: totalTimeoutSignal(context) })
         if (event !== undefined) printEvent(context, event)
       })
     },

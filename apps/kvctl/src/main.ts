@@ -1,11 +1,11 @@
 /** Entry point of kvctl and etcdctl: the real ports, signals and the exit code. */
 import { basename } from 'node:path'
-import { ioOf, readPassword } from '@cluster/cli'
+import { createProcessIo, readPassword } from '@cluster/cli'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { ProgramName } from './command.ts'
 import { runKvctl } from './kvctl.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const interruption = new AbortController()
 const calledAs = basename(process.argv[1] ?? '').replace(/\.[cm]?js$/, '')
 const program: ProgramName = calledAs === 'etcdctl' ? 'etcdctl' : 'kvctl'
@@ -22,7 +22,7 @@ void runKvctl(process.argv.slice(2), {
   random: systemRandom,
   readPassword: (prompt) => readPassword(prompt, io.stdout, process.stdin.isTTY ? process.stdin : io.stdin),
   start: async (argv, env) => (await import('./system-ports.ts')).startProgram(argv, env),
-  resolveService: async (name) => (await import('./system-ports.ts')).resolveService(name),
+  resolveService: async (name) => (await import('./system-ports.ts')).resolveSrvRecords(name),
 }).then((exitCode) => {
   process.exitCode = exitCode
 })

@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises'
 import { goQuote } from '@cluster/go-text'
-import { type ClientTls, machineCrlFile, readTlsFiles } from '@cluster/http'
-import { createV2Api, isV2ApiError, type V2Api, type V2Request } from '@cluster/kv-client'
+import { type ClientTls, defaultCrlFileForCa, readTlsFiles } from '@cluster/http'
+import { createV2Api, isV2ApiError, type V2Api, type V2LoggedRequest } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
 import { type Context, exitCode } from './command.ts'
 import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
@@ -11,7 +11,7 @@ import { isConnectionFailure, KvctlError, kvctlError, printFailure } from './fai
 import { describeFileError } from './file-errors.ts'
 
 /** A signal that fires after `--total-timeout`, or on an interrupt. */
-export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
+export const totalTimeoutSignal = ({ globals, signal }: Context): AbortSignal =>
   AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.totalTimeout)))])
 
 /**
@@ -19,8 +19,8 @@ export const totalDeadline = ({ globals, signal }: Context): AbortSignal =>
  *
  * @returns the exit code, which is 0 unless the sync fails
  */
-export async function withApi(context: Context, use: (api: V2Api) => Promise<unknown>): Promise<number> {
-  await using api = await openApi(context)
+export async function withEtcdV2Client(context: Context, use: (api: V2Api) => Promise<unknown>): Promise<number> {
+  await using api = await createEtcdV2Client(context)
   const exit = context.globals.noSync ? undefined : await sync(context, api)
   if (exit !== undefined) return exit
   debug(context, `Cluster-Endpoints: ${api.endpoints().join(', ')}`)
@@ -29,23 +29,23 @@ export async function withApi(context: Context, use: (api: V2Api) => Promise<unk
 }
 
 /** `--timeout` in whole milliseconds, at least 1. */
-export const requestTimeoutOf = ({ globals }: Context): number => Math.max(1, Math.ceil(globals.timeout))
+export const requestTimeoutMsFromFlags = ({ globals }: Context): number => Math.max(1, Math.ceil(globals.timeout))
 
 /** Creates a v2 API client for the configured endpoints, without syncing them with the member list. */
-export async function openApi(context: Context): Promise<V2Api> {
+export async function createEtcdV2Client(context: Context): Promise<V2Api> {
   const { globals, random } = context
   return createV2Api({
     endpoints: await endpointsOf(context),
     tls: await readClientTls(context),
     ...(await readCredentials(context)),
-    requestTimeoutMs: requestTimeoutOf(context),
+    requestTimeoutMs: requestTimeoutMsFromFlags(context),
     random,
     // Only with `--debug`, because quoting a value of several megabytes is expensive.
     ...(globals.debug ? { onRequest: (request) => debug(context, `cURL Command: ${curlLine(request)}`) } : {}),
   })
 }
 
-const curlLine = ({ method, url, body }: V2Request): string =>
+const curlLine = ({ method, url, body }: V2LoggedRequest): string =>
   `curl -X ${method} ${url}${body === undefined ? '' : ` -d ${goQuote(body)}`}`
 
 function debug({ globals, io }: Context, line: string): void {
@@ -75,7 +75,7 @@ export async function readClientTls({ globals, io }: Context): Promise<ClientTls
   const caFile = globals.caFile || io.env['ETCDCTL_CA_FILE'] || undefined
   const files = {
     caFile,
-    crlFile: globals.crlFile || io.env['ETCDCTL_CRL_FILE'] || machineCrlFile(caFile),
+    crlFile: globals.crlFile || io.env['ETCDCTL_CRL_FILE'] || defaultCrlFileForCa(caFile),
     certFile: globals.certFile || io.env['ETCDCTL_CERT_FILE'] || undefined,
     keyFile: globals.keyFile || io.env['ETCDCTL_KEY_FILE'] || undefined,
   }
@@ -115,7 +115,7 @@ async function sync(context: Context, api: V2Api): Promise<number | undefined> {
   const before = api.endpoints().join(',')
   debug(context, `start to sync cluster using endpoints(${before})`)
   try {
-    await api.sync({ signal: totalDeadline(context) })
+    await api.sync({ signal: totalTimeoutSignal(context) })
   } catch (error) {
     if (signal.aborted || !isV2ApiError(error)) throw error
     if (error.code === 'kv-client/no-published-endpoints') {

@@ -54,7 +54,7 @@ function whyNotRunnable(path: string): string | undefined {
 }
 
 /** Resolves a DNS SRV name to hosts and ports, ordered by priority and then weight. Empty if there is no answer. */
-export async function resolveService(name: string): Promise<readonly { host: string; port: number }[]> {
+export async function resolveSrvRecords(name: string): Promise<readonly { host: string; port: number }[]> {
   const records = await resolveSrv(name).catch(() => [])
   return records
     .sort((left, right) => left.priority - right.priority || right.weight - left.weight)

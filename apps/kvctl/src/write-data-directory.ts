@@ -2,9 +2,9 @@
  * Writes an etcd's tree as a kvd data directory: keys with their indexes and TTLs, users, roles and the auth flag. The
  * membership is not copied, so the directory starts a new cluster.
  */
-import { encodeSnapshotHead, newLogIncarnation } from '@cluster/replica/formats'
+import { encodeSnapshotMetadata, randomLogIncarnationId } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
-import { closeLogAfter, createDataDirectory, randomIdentity } from './create-data-directory.ts'
+import { createDataDirectory, randomClusterAndMemberIds, runThenCloseLog } from './create-data-directory.ts'
 import type { EtcdStore } from './etcd-directory.ts'
 
 /** Writes the imported etcd tree as a new kvd data directory. @throws KvctlError as `createDataDirectory` */
@@ -14,11 +14,14 @@ export async function writeDataDirectory(to: string, { store, index, term }: Etc
     store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: nowMs })
   }
   await createDataDirectory(to, async (aside) => {
-    const { log } = openLog({ directory: aside, identity: { ...randomIdentity(), extra: newLogIncarnation() } })
-    await closeLogAfter(log, async () => {
+    const { log } = openLog({
+      directory: aside,
+      identity: { ...randomClusterAndMemberIds(), extra: randomLogIncarnationId() },
+    })
+    await runThenCloseLog(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)
-      await writer.write(encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))
+      await writer.write(encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))
       const parts = store.snapshot()
       for (let part = parts.next(); part !== undefined; part = parts.next()) await writer.write(part)
       await writer.commit()

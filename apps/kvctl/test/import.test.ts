@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { textOf } from '@cluster/prelude'
-import { decodeSnapshotHead } from '@cluster/replica/formats'
+import { decodeUtf8ByteString } from '@cluster/prelude'
+import { decodeSnapshotMetadata } from '@cluster/replica/formats'
 import { openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { inspectDirectory, restoreSnapshot } from '../src/data-directory.ts'
@@ -48,11 +48,11 @@ function shownBy(store: Reader): Readonly<Record<string, Node>> {
     for (const one of reading.kind === 'listing' ? reading.next() : []) {
       if ('more' in one) throw new Error('the fixture has no long values')
       const { name, depth, value, createdIndex, modifiedIndex, deadlineMs } = one
-      if (depth > 0) path[depth] = `${path[depth - 1]}/${textOf(name)}`
+      if (depth > 0) path[depth] = `${path[depth - 1]}/${decodeUtf8ByteString(name)}`
       const key = path[depth] ?? ''
       shown[key === '' ? '/' : key] = {
         ...(key === '' ? {} : { createdIndex, modifiedIndex }),
-        ...(value === undefined ? { dir: true } : { value: textOf(value) }),
+        ...(value === undefined ? { dir: true } : { value: decodeUtf8ByteString(value) }),
         ...(deadlineMs === undefined ? {} : { expiration: new Date(deadlineMs).toISOString() }),
       }
     }
@@ -138,7 +138,7 @@ describe('the data directory of a real etcd', () => {
     const parts: Uint8Array[] = []
     for (const snapshot of snapshots)
       for await (const part of openSnapshots({ directory: to }).read(snapshot)) parts.push(part)
-    expect(decodeSnapshotHead(parts[0] ?? new Uint8Array()).incarnation).toBeNull()
+    expect(decodeSnapshotMetadata(parts[0] ?? new Uint8Array()).incarnation).toBeNull()
   })
 
   it('is written into a running store, with a warning that its users are not', async () => {

@@ -2,21 +2,28 @@
 import { readFile } from 'node:fs/promises'
 import { DaemonError, type Metrics } from '@cluster/daemon'
 import {
-  followTlsFiles,
-  hostOf,
   type ListenAddress,
   type PeerTls,
   parseListenAddress,
+  readReloadableTlsFiles,
   type ServerTls,
   tlsWarnings,
+  urlHostname,
 } from '@cluster/http'
-import { findRole, openProxy, openServer, type Server, type ServerOptions, type StoreProxy } from '@cluster/kv-server'
+import {
+  decideMemberOrProxy,
+  openProxy,
+  openServer,
+  type Server,
+  type ServerOptions,
+  type StoreProxy,
+} from '@cluster/kv-server'
 import type { Clock, Logger } from '@cluster/prelude'
 import { ensureAutoTlsCertificate } from './auto-tls.ts'
 import type { KvdConfig } from './config.ts'
 import { etcdVersion } from './version.ts'
 
-export type KvdPorts = {
+export type KvdDependencies = {
   readonly log: Logger
   readonly metrics: Metrics
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
@@ -29,8 +36,8 @@ export type KvdPorts = {
   readonly onFatal: (error: Error) => void
 }
 
-/** Opens the store or a proxy, and its listeners. Errors as `findRole` and `openServer`, and `http/tls-file`. */
-export async function composeKvd(config: KvdConfig, surroundings: KvdPorts): Promise<Server | StoreProxy> {
+/** Opens the store or a proxy, and its listeners. Errors as `decideMemberOrProxy` and `openServer`, and `http/tls-file`. */
+export async function composeKvd(config: KvdConfig, surroundings: KvdDependencies): Promise<Server | StoreProxy> {
   const { log, metrics, clock, workerFile, processFacts, setDebug, signal, onFatal } = surroundings
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())
   const peerFiles = await withCertificate(config, 'peer', clock.nowMs())
@@ -42,7 +49,7 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdPorts): Pro
     for (const warning of await tlsWarnings(clientFiles, httpsNames(config), clock.nowMs())) log.warn(warning)
   }
   const { dataDirectory: directory, name, peerUrls, source, intent } = config
-  const role = await findRole({ directory, name, peerUrls, source, intent, peerTls, log, signal })
+  const role = await decideMemberOrProxy({ directory, name, peerUrls, source, intent, peerTls, log, signal })
   const common = {
     directory,
     listen: listenOn(config.listenClientUrls, tls),
@@ -98,13 +105,13 @@ async function readPassword(file: string): Promise<string> {
 /** Returns the configured TLS files, or those of an auto-generated certificate. */
 async function withCertificate(config: KvdConfig, side: 'client' | 'peer', nowMs: number): Promise<KvdConfig['tls']> {
   const [given, urls] =
-    side === 'client' ? [config.tls, httpsNames(config)] : [config.peerTls, config.peerUrls.map(hostOf)]
+    side === 'client' ? [config.tls, httpsNames(config)] : [config.peerTls, config.peerUrls.map(urlHostname)]
   if (!given.isAuto) return given
   return { ...given, ...(await ensureAutoTlsCertificate(config.dataDirectory, side, urls, nowMs)) }
 }
 
 const readTls = ({ certFile, keyFile, crlFile, trustedCaFile, isClientCertRequired }: KvdConfig['tls']) =>
-  followTlsFiles({ certFile, keyFile, crlFile, caFile: isClientCertRequired ? trustedCaFile : undefined })
+  readReloadableTlsFiles({ certFile, keyFile, crlFile, caFile: isClientCertRequired ? trustedCaFile : undefined })
 
 /** Members also dial each other, so they need the CA even if client certificates are not required. */
 const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
@@ -117,7 +124,7 @@ const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
 /** The host names that HTTPS clients dial: those of the advertised URLs, and of the listen URLs except wildcards. */
 const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): readonly string[] => {
   const urls = [...advertiseClientUrls, ...listenClientUrls].filter((url) => url.startsWith('https:'))
-  return [...new Set(urls.map(hostOf))].filter((name) => name !== '0.0.0.0' && name !== '::')
+  return [...new Set(urls.map(urlHostname))].filter((name) => name !== '0.0.0.0' && name !== '::')
 }
 
 const listenOn = (urls: readonly string[], tls: ServerTls | undefined) =>
@@ -130,5 +137,5 @@ function addressOf(url: string): ListenAddress {
   const { port } = new URL(url)
   // `URL` reports the scheme's default port as an empty string.
   const given = port === '' ? (url.startsWith('https:') ? 443 : 80) : Number(port)
-  return { kind: 'tcp', host: hostOf(url), port: given }
+  return { kind: 'tcp', host: urlHostname(url), port: given }
 }

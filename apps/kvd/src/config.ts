@@ -1,9 +1,9 @@
 /** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
 import { flagName } from '@cluster/cli'
-import type { ClusterSource, ProxySettings, RoleOptions } from '@cluster/kv-server'
+import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
 import { err, ok, type Result } from '@cluster/prelude'
 import { urlsProblem } from './flag-types.ts'
-import type { Settings } from './flags.ts'
+import type { KvdFlagValues } from './flags.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
 
@@ -19,8 +19,8 @@ export type KvdConfig = {
   readonly advertiseClientUrls: readonly string[]
   readonly peerUrls: readonly string[]
   readonly clusterToken: string
-  readonly source: ClusterSource
-  readonly intent: RoleOptions['intent']
+  readonly source: InitialClusterSource
+  readonly intent: MemberOrProxyOptions['intent']
   /** Also used by a would-be member that falls back to a proxy because discovery found the cluster full. */
   readonly proxy: ProxySettings
   /** Where to listen for other members; empty for a member that is alone. */
@@ -56,10 +56,10 @@ type TlsFiles = {
  * @param hasLog whether a data directory already has a log; the membership in the log overrides the flags
  */
 export function parseKvdConfig(
-  { values, sources }: Settings,
+  { values, sources }: KvdFlagValues,
   hasLog: (directory: string) => boolean,
 ): Result<KvdConfig, string> {
-  const isGiven = (name: keyof Settings['sources']): boolean => sources[name].kind !== 'default'
+  const isGiven = (name: keyof KvdFlagValues['sources']): boolean => sources[name].kind !== 'default'
   const { name, heartbeatInterval, electionTimeout, listenClientUrls } = values
 
   const dataDirectory = unlessEmpty(values.dataDir) ?? `${name}.etcd`
@@ -212,8 +212,8 @@ function choiceProblem(
     discoveryProxy,
     proxy,
     initialClusterState,
-  }: Settings['values'],
-  isGiven: (name: keyof Settings['sources']) => boolean,
+  }: KvdFlagValues['values'],
+  isGiven: (name: keyof KvdFlagValues['sources']) => boolean,
 ): string | undefined {
   const ways = [initialCluster !== '' && isGiven('initialCluster'), discovery !== '', discoverySrv !== '']
   if (ways.filter(Boolean).length > 1) {
@@ -239,9 +239,9 @@ function choiceProblem(
 const withScheme = (url: string): string => (url.includes('://') ? url : `http://${url}`)
 
 function sourceOf(
-  { discovery, discoverySrv, discoveryFallback, discoveryProxy }: Settings['values'],
+  { discovery, discoverySrv, discoveryFallback, discoveryProxy }: KvdFlagValues['values'],
   initial: readonly (readonly [name: string, url: string])[],
-): ClusterSource {
+): InitialClusterSource {
   if (discoverySrv !== '') return { kind: 'srv', domain: discoverySrv }
   if (discovery !== '') {
     const webProxyUrl = discoveryProxy === '' ? undefined : withScheme(discoveryProxy)

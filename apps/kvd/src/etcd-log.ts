@@ -1,5 +1,5 @@
 /** The log as etcd writes it: `2006-01-02 15:04:05.000000 I | package: text`, local time, to standard error. */
-import { oneLine, renderLogFields } from '@cluster/daemon'
+import { renderLogFields, toSingleLine } from '@cluster/daemon'
 import { renderGoLogTime } from '@cluster/go-text'
 import type { Logger } from '@cluster/prelude'
 
@@ -24,7 +24,7 @@ export function createEtcdLog({ isDebug, nowMs, write }: EtcdLogOptions): EtcdLo
   let debugs = isDebug
   const say = (level: EtcdLevel, text: string): void => {
     if (level === 'D' && !debugs) return
-    write(`${timeOf(nowMs())} ${level} | ${oneLine(text)}\n`)
+    write(`${timeOf(nowMs())} ${level} | ${toSingleLine(text)}\n`)
   }
   const at =
     (level: EtcdLevel): Logger['info'] =>

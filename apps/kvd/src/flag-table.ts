@@ -3,7 +3,7 @@
  * ours. `dataDir` is `--data-dir` and ETCD_DATA_DIR.
  */
 import type { Flag } from '@cluster/cli'
-import { countFlag, listenUrlsFlag, nameListFlag, textFlag, toggleFlag, urls } from './flag-types.ts'
+import { countFlag, listenUrlsFlag, nameListFlag, textFlag, toggleFlag, urlListFlag } from './flag-types.ts'
 
 const member = {
   name: textFlag('default', 'name of this member'),
@@ -14,7 +14,7 @@ const member = {
     ['http://localhost:2379', 'http://localhost:4001'],
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
   ),
-  listenPeerUrls: urls(
+  listenPeerUrls: urlListFlag(
     ['http://localhost:2380', 'http://localhost:7001'],
     'addresses for other members; opened when there are others, or when this flag is set',
   ),
@@ -32,8 +32,11 @@ const member = {
 }
 
 const clustering = {
-  advertiseClientUrls: urls(['http://localhost:2379', 'http://localhost:4001'], 'client URLs shown in the member list'),
-  initialAdvertisePeerUrls: urls(
+  advertiseClientUrls: urlListFlag(
+    ['http://localhost:2379', 'http://localhost:4001'],
+    'client URLs shown in the member list',
+  ),
+  initialAdvertisePeerUrls: urlListFlag(
     ['http://localhost:2380', 'http://localhost:7001'],
     'peer URLs shown in the member list; with the token, they determine the IDs',
   ),

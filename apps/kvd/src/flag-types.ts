@@ -52,7 +52,7 @@ const list = (
 
 export const nameListFlag = (help: string): Flag<readonly string[]> => list([], help, () => undefined)
 
-export const urls = (initial: readonly string[], help: string): Flag<readonly string[]> =>
+export const urlListFlag = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, urlsProblem)
 
 /** A list of URLs that may include Unix sockets. etcd 2.3 has no sockets; the syntax is that of our other daemons. */

@@ -4,12 +4,12 @@ import { type ConfigInput, type GoConfigNotice, readGoConfig } from '@cluster/da
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
-export type Settings = ParsedFlags<typeof flags>
+export type KvdFlagValues = ParsedFlags<typeof flags>
 
-export type FlagOutcome =
+export type FlagParseResult =
   | {
       readonly kind: 'run'
-      readonly settings: Settings
+      readonly settings: KvdFlagValues
       /** Lines for the log, by level. */
       readonly notes: readonly { readonly level: 'info' | 'warn'; readonly text: string }[]
     }
@@ -24,7 +24,7 @@ export function readFlags(
   argv: readonly string[],
   environment: ConfigInput['environment'],
   version: string,
-): FlagOutcome {
+): FlagParseResult {
   const declaration = {
     options: flags,
     environmentPrefix: 'ETCD_',
@@ -71,7 +71,7 @@ export function readFlags(
 
 const seeHelp = 'kvd --help lists every flag'
 
-const wrongUsage = (message: string): FlagOutcome => ({ kind: 'usage', message, remedy: seeHelp })
+const wrongUsage = (message: string): FlagParseResult => ({ kind: 'usage', message, remedy: seeHelp })
 
 function noteOf(remark: GoConfigNotice): { readonly level: 'info' | 'warn'; readonly text: string } {
   if (remark.kind === 'ignored-flag') return { level: 'warn', text: `flag -${remark.flag} is no longer used` }

@@ -3,22 +3,22 @@ import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
   createLogger,
-  createNotifier,
   createProcessMetrics,
-  nodeHost,
+  createSystemdNotifier,
+  nodeProcessHost,
   type ProcessHost,
   runDaemon,
 } from '@cluster/daemon'
 import { ensureDirectory } from '@cluster/fs'
 import { fileDescriptorsMax } from '@cluster/http'
-import { hasLog, type Server } from '@cluster/kv-server'
+import { hasRaftLog, type Server } from '@cluster/kv-server'
 import { ClusterError, describeError, isClusterError, type Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { composeKvd } from './compose.ts'
 import { type KvdConfig, parseKvdConfig } from './config.ts'
 import { createEtcdLog, type EtcdLogger } from './etcd-log.ts'
 import { readFlags } from './flags.ts'
-import { optimizeEarlier } from './v8-tuning.ts'
+import { lowerV8OptimizeThreshold } from './v8-tuning.ts'
 import { versionText } from './version.ts'
 
 type KvdLog = Logger & Pick<EtcdLogger, 'say' | 'setDebug'>
@@ -49,9 +49,9 @@ const endingBySignal = (): EndingHost => {
   let asked: string | undefined
   return {
     askedBy: () => asked,
-    ...nodeHost,
+    ...nodeProcessHost,
     listen: (handlers) =>
-      nodeHost.listen({
+      nodeProcessHost.listen({
         ...handlers,
         terminate: (name) => {
           asked ??= name
@@ -59,7 +59,7 @@ const endingBySignal = (): EndingHost => {
         },
       }),
     finish: (code) => {
-      nodeHost.finish(code)
+      nodeProcessHost.finish(code)
       if (code !== 0 || asked === undefined || process.pid === 1) return
       process.removeAllListeners(asked)
       process.kill(process.pid, asked)
@@ -86,7 +86,7 @@ async function main(): Promise<void> {
     default:
       outcome satisfies never
   }
-  const read = parseKvdConfig(outcome.settings, hasLog)
+  const read = parseKvdConfig(outcome.settings, hasRaftLog)
   if (!read.ok) {
     startLog.say('E', `etcdmain: error verifying flags, ${read.error}. See 'kvd --help'.`)
     process.exitCode = 1
@@ -123,7 +123,7 @@ async function serve(
   { signal, onClose }: Parameters<Parameters<typeof runDaemon>[0]['main']>[0],
 ): Promise<void> {
   const metrics = await createProcessMetrics()
-  const notifier = createNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })
+  const notifier = createSystemdNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })
   let fail: (error: Error) => void = () => undefined
   const failed = new Promise<never>((_, reject) => {
     fail = reject
@@ -152,7 +152,7 @@ async function serve(
   if ('replica' in server) announce(config, server, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
   for (const url of config.listenClientUrls) log.say('I', `${who}: listening for client requests on ${url}`)
-  optimizeEarlier()
+  lowerV8OptimizeThreshold()
   await notifier.ready()
   await Promise.race([stopped, failed])
   log.say('N', `osutil: received ${signalTexts[host.askedBy() ?? ''] ?? 'terminated'} signal, shutting down...`)

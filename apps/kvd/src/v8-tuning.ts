@@ -7,6 +7,6 @@ import { setFlagsFromString } from 'node:v8'
  *
  * Call it after the start: code that runs only then is not worth optimizing, and a changed flag invalidates the code cache.
  */
-export function optimizeEarlier(): void {
+export function lowerV8OptimizeThreshold(): void {
   if (process.versions.v8.startsWith('11.')) setFlagsFromString('--interrupt-budget=3000')
 }

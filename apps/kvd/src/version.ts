@@ -1,5 +1,5 @@
 /** kvd's own version, and the etcd version that it reports to clients. */
-export const release = '0.1.0'
+export const kvdVersion = '0.1.0'
 
 /** The etcd version whose v2 API kvd implements. Reported by `/version` and published by members. */
 export const etcdVersion = '2.3.8'
@@ -10,4 +10,4 @@ export const versionText = (runtime: {
   readonly platform: string
   readonly arch: string
 }): string =>
-  `etcd Version: ${etcdVersion}\nkvd Version: ${release}\nNode Version: ${runtime.version}\nNode OS/Arch: ${runtime.platform}/${runtime.arch}\n`
+  `etcd Version: ${etcdVersion}\nkvd Version: ${kvdVersion}\nNode Version: ${runtime.version}\nNode OS/Arch: ${runtime.platform}/${runtime.arch}\n`

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { createAgentQuota } from './agent-quota.ts'
+import { createAgentStorageQuota } from './agent-quota.ts'
 
 const hourMs = 3_600_000
 const large = 'x'.repeat(2 ** 20)
 
 function openRoom() {
-  const [room, stored] = [createAgentQuota(), new Map<string, string>()]
+  const [room, stored] = [createAgentStorageQuota(), new Map<string, string>()]
   const put = (key: string, value: string, { nowMs = 0, machine = 'me', replaces = stored.get(key) } = {}): boolean => {
     const facts = {
       machine,

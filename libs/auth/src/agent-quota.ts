@@ -4,7 +4,7 @@
  * numbers.
  */
 import type { Decision } from './decide.ts'
-import type { AgentFacts, StoreRequest } from './store.ts'
+import type { AgentAuthContext, StoreRequest } from './store.ts'
 
 /** The quota per agent. A machine with a thousand units uses a tenth of it. */
 const quotaBytes = 64 * 2 ** 20
@@ -29,14 +29,14 @@ type Account = {
   countedMs: number
 }
 
-/** Charges a request that `decideForAgent` has allowed, or denies it if the quota is used up. `nowMs` is monotonic. */
-type AgentQuota = (request: StoreRequest, facts: AgentFacts, nowMs: number) => Decision
+/** Charges a request that `authorizeAgentRequest` has allowed, or denies it if the quota is used up. `nowMs` is monotonic. */
+type AgentQuota = (request: StoreRequest, facts: AgentAuthContext, nowMs: number) => Decision
 
 /**
  * Creates the quota accounts of one store member. Requests are charged when they are authorized, whether or not they
  * succeed.
  */
-export function createAgentQuota(): AgentQuota {
+export function createAgentStorageQuota(): AgentQuota {
   const accounts = new Map<string, Account>()
   const rule = `an agent may take ${quotaBytes / 2 ** 20} MiB of the store`
   return (request, { machine, fleet, valueAt }, nowMs) => {
@@ -59,7 +59,7 @@ export function createAgentQuota(): AgentQuota {
   }
 }
 
-function recount(account: Account, valueAt: AgentFacts['valueAt'], nowMs: number): void {
+function recount(account: Account, valueAt: AgentAuthContext['valueAt'], nowMs: number): void {
   account.usedBytes = 0
   account.countedMs = nowMs
   for (const [key, { bytes, atMs }] of account.keys) {

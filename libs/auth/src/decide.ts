@@ -1,6 +1,6 @@
 /**
  * Authorization: whether a principal may perform an access. The caller has already authenticated the principal. Each
- * API supplies its own `Rules`, as in `etcd-v2.ts`.
+ * API supplies its own `AuthorizationRules`, as in `etcd-v2.ts`.
  */
 
 /** The sender of a request, after authentication. */
@@ -19,7 +19,7 @@ export type Decision = { readonly kind: 'allow' | 'deny'; readonly rule: string 
  * The permissions of an API's roles and guests. Each function returns a description of the rule that allows the access,
  * or undefined.
  */
-export type Rules<Access> = {
+export type AuthorizationRules<Access> = {
   readonly roleAllows: (roleName: string, access: Access) => string | undefined
   readonly guestAllows: (access: Access) => string | undefined
 }
@@ -27,7 +27,7 @@ export type Rules<Access> = {
 /**
  * Decides whether an access is allowed. A user has the union of the permissions of all roles, but not those of guests.
  */
-export function decide<Access>(principal: Principal, access: Access, rules: Rules<Access>): Decision {
+export function decide<Access>(principal: Principal, access: Access, rules: AuthorizationRules<Access>): Decision {
   switch (principal.kind) {
     case 'guest': {
       const rule = rules.guestAllows(access)

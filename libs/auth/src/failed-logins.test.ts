@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { createFailedLogins, rateLimitKeyOf } from './failed-logins.ts'
+import { createFailedLoginTracker, rateLimitKeyForAddress } from './failed-logins.ts'
 
 it('the wait begins with the tenth failure, doubles up to five minutes, and is forgotten after two hours', () => {
-  const failed = createFailedLogins()
+  const failed = createFailedLoginTracker()
   const waits = Array.from({ length: 20 }, () => {
     failed.add(['eve'], 5000)
     return failed.waitMs(['ann', 'eve'], 5000) / 1000
@@ -14,7 +14,7 @@ it('the wait begins with the tenth failure, doubles up to five minutes, and is f
 })
 
 it('only the latest keys are kept', () => {
-  const failed = createFailedLogins(2)
+  const failed = createFailedLoginTracker(2)
   for (const key of `${'ab'.repeat(10)}ac`) failed.add([key], 0)
   expect([failed.waitMs(['a'], 0), failed.waitMs(['b'], 0)]).toEqual([2000, 0])
 })
@@ -26,4 +26,4 @@ it.each([
   ['2001:db8::3:4:5:6', '2001:db8:0:0'],
   ['2001::2:3:4:5:6', '2001:0:0:2'],
   ['::1', '0:0:0:0'],
-])('%s counts as %s', (address, source) => expect(rateLimitKeyOf(address)).toBe(source))
+])('%s counts as %s', (address, source) => expect(rateLimitKeyForAddress(address)).toBe(source))

@@ -5,7 +5,7 @@
 import { backoffMs } from '@cluster/prelude'
 
 /** Counts failed logins per key, such as a source address or a user name. Times come from a monotonic clock. */
-export type FailedLogins = {
+export type FailedLoginTracker = {
   /** The remaining delay before the next attempt is allowed, or 0. */
   readonly waitMs: (keys: readonly string[], nowMs: number) => number
   readonly add: (keys: readonly string[], nowMs: number) => void
@@ -20,7 +20,7 @@ const waitMsMax = 5 * 60_000
 const forgetAfterMs = 2 * 60 * 60_000
 
 /** @param keysMax the number of keys to track; above it, the key with the oldest failure is evicted */
-export function createFailedLogins(keysMax = 10_000): FailedLogins {
+export function createFailedLoginTracker(keysMax = 10_000): FailedLoginTracker {
   const failures = new Map<string, { readonly count: number; readonly atMs: number }>()
   const untilMs = (key: string): number => {
     const { count = 0, atMs = 0 } = failures.get(key) ?? {}
@@ -44,7 +44,7 @@ export function createFailedLogins(keysMax = 10_000): FailedLogins {
  * The rate-limit key of a remote address. IPv6 addresses are reduced to their /64, because one client usually controls
  * a whole /64.
  */
-export function rateLimitKeyOf(address: string): string {
+export function rateLimitKeyForAddress(address: string): string {
   if (/^(::ffff:)?[\d.]*$/.test(address)) return address.replace('::ffff:', '')
   const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter((group) => group !== ''))
   const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0')

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decide } from './decide.ts'
-import { type FleetAccess, fleetRoleProblem, fleetRules } from './fleet.ts'
+import { type FleetAccess, fleetAccessRules, validateFleetRole } from './fleet.ts'
 
 const may = (role: string, access: FleetAccess): boolean =>
-  decide({ kind: 'user', name: 'anna', roles: [role] }, access, fleetRules).kind === 'allow'
+  decide({ kind: 'user', name: 'anna', roles: [role] }, access, fleetAccessRules).kind === 'allow'
 const unit = 'web@1.service'
 
 describe('a role of fleet', () => {
@@ -39,10 +39,10 @@ describe('a role of fleet', () => {
       'toString',
       '__proto__',
     ]) {
-      expect(fleetRoleProblem(role), role).toBeTypeOf('string')
+      expect(validateFleetRole(role), role).toBeTypeOf('string')
       expect(may(role, { action: 'read' }), role).toBe(false)
     }
-    expect(fleetRoleProblem('root')).toBe('there is no role "root": expected viewer, operator, deployer, admin, agent')
+    expect(validateFleetRole('root')).toBe('there is no role "root": expected viewer, operator, deployer, admin, agent')
   })
 
   it('matches names as a regular expression would', () => {

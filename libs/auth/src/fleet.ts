@@ -2,7 +2,7 @@
  * The authorization rules of fleet's API. A role is a name (`operator`), optionally with a scope (`operator:web@*`). A
  * unit scope limits what the user can change, but not what the user can read.
  */
-import type { Rules } from './decide.ts'
+import type { AuthorizationRules } from './decide.ts'
 
 /** The access that a request needs. */
 export type FleetAccess =
@@ -31,7 +31,7 @@ const roleKinds: Readonly<Record<string, RoleKind>> = {
 }
 
 /** Validates a role string. Returns a description of the problem, or undefined if it is valid. */
-export function fleetRoleProblem(role: string): string | undefined {
+export function validateFleetRole(role: string): string | undefined {
   const { kind, name, scope } = readRole(role)
   if (kind === undefined)
     return `there is no role ${JSON.stringify(name)}: expected ${Object.keys(roleKinds).join(', ')}`
@@ -41,11 +41,11 @@ export function fleetRoleProblem(role: string): string | undefined {
 }
 
 /** The rules of fleet's API. Guests may do nothing, and an invalid role grants nothing. */
-export const fleetRules: Rules<FleetAccess> = {
+export const fleetAccessRules: AuthorizationRules<FleetAccess> = {
   guestAllows: () => undefined,
   roleAllows: (role, access) => {
     const { kind, scope } = readRole(role)
-    if (kind === undefined || fleetRoleProblem(role) !== undefined || !kind.actions.includes(access.action)) return
+    if (kind === undefined || validateFleetRole(role) !== undefined || !kind.actions.includes(access.action)) return
     return covers(kind, scope, access) ? `role ${role} may ${access.action}` : undefined
   },
 }

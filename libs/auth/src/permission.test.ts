@@ -1,13 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  coversTree,
+  findPermittingPattern,
   grant,
   hasNoPatterns,
-  isSameList,
+  isSameNullableList,
   matchesKey,
   noPermissions,
-  permittingPattern,
+  patternCoversSubtree,
   revoke,
 } from './permission.ts'
 
@@ -33,7 +33,7 @@ describe('patterns', () => {
     ['', '/a', false, false],
     ['/\u00c3*', '/\u00c3\u00a9', true, true],
   ])('%j is for key %j: %s, for all below it: %s', (pattern, key, isForKey, isForTree) => {
-    expect([matchesKey(pattern, key), coversTree(pattern, key)]).toEqual([isForKey, isForTree])
+    expect([matchesKey(pattern, key), patternCoversSubtree(pattern, key)]).toEqual([isForKey, isForTree])
   })
 
   it('match as a regular expression made from them would', () => {
@@ -45,7 +45,7 @@ describe('patterns', () => {
           ? new RegExp(`^${literal(pattern.slice(0, -1))}`).test(key)
           : pattern !== '' && new RegExp(`^${literal(pattern)}$`).test(key)
         expect(matchesKey(pattern, key)).toBe(naive)
-        expect(coversTree(pattern, key)).toBe(naive && pattern.endsWith('*'))
+        expect(patternCoversSubtree(pattern, key)).toBe(naive && pattern.endsWith('*'))
       }),
     )
   })
@@ -60,11 +60,11 @@ describe('permissions', () => {
     ['/r', false, true, undefined],
     ['/both/x', true, true, '/both*'],
   ])('%s, write %s, recursive %s: %s', (key, isWrite, isRecursive, pattern) => {
-    expect(permittingPattern(permissions, { key, isWrite, isRecursive })).toBe(pattern)
+    expect(findPermittingPattern(permissions, { key, isWrite, isRecursive })).toBe(pattern)
   })
 
   it('permit nothing when lists were never given', () => {
-    expect(permittingPattern(noPermissions, { key: '/', isWrite: false, isRecursive: false })).toBeUndefined()
+    expect(findPermittingPattern(noPermissions, { key: '/', isWrite: false, isRecursive: false })).toBeUndefined()
   })
 
   it.each([
@@ -113,4 +113,4 @@ it.each([
   [[], [], true],
   [['a', 'b'], ['b', 'a'], false],
   [['a'], ['a', 'a'], false],
-])('%j and %j are the same list: %s', (left, right, same) => expect(isSameList(left, right)).toBe(same))
+])('%j and %j are the same list: %s', (left, right, same) => expect(isSameNullableList(left, right)).toBe(same))

@@ -5,10 +5,10 @@
 import { err, ok, type Result } from '@cluster/prelude'
 
 /** Key patterns in stored order. `null` means never set, which etcd distinguishes from an empty list. */
-export type Patterns = readonly string[] | null
+export type KeyPatterns = readonly string[] | null
 
 /** The key patterns that a role may read and write. */
-export type Permissions = { readonly read: Patterns; readonly write: Patterns }
+export type Permissions = { readonly read: KeyPatterns; readonly write: KeyPatterns }
 
 /** A read or write of one key, or of the subtree below it. */
 export type KeyAccess = {
@@ -30,14 +30,14 @@ export function matchesKey(pattern: string, key: string): boolean {
 }
 
 /** Whether a pattern matches the whole subtree below a key. Only a pattern that ends in `*` can. */
-export function coversTree(pattern: string, key: string): boolean {
+export function patternCoversSubtree(pattern: string, key: string): boolean {
   return pattern.endsWith('*') && key.startsWith(pattern.slice(0, -1))
 }
 
 /** The first pattern that permits an access, undefined when none does. */
-export function permittingPattern(permissions: Permissions, access: KeyAccess): string | undefined {
+export function findPermittingPattern(permissions: Permissions, access: KeyAccess): string | undefined {
   const patterns = (access.isWrite ? permissions.write : permissions.read) ?? []
-  const matches = access.isRecursive ? coversTree : matchesKey
+  const matches = access.isRecursive ? patternCoversSubtree : matchesKey
   return patterns.find((pattern) => matches(pattern, access.key))
 }
 
@@ -67,7 +67,7 @@ export function revoke(permissions: Permissions, removed: Permissions): Permissi
   return { read: difference(permissions.read, removed.read), write: difference(permissions.write, removed.write) }
 }
 
-function union(patterns: Patterns, added: Patterns): Result<readonly string[], string> {
+function union(patterns: KeyPatterns, added: KeyPatterns): Result<readonly string[], string> {
   const all = new Set(patterns ?? [])
   for (const pattern of added ?? []) {
     if (all.has(pattern)) return err(pattern)
@@ -76,13 +76,13 @@ function union(patterns: Patterns, added: Patterns): Result<readonly string[], s
   return ok([...all].sort())
 }
 
-function difference(patterns: Patterns, removed: Patterns): readonly string[] {
+function difference(patterns: KeyPatterns, removed: KeyPatterns): readonly string[] {
   const gone = new Set(removed ?? [])
   return [...new Set(patterns ?? [])].filter((pattern) => !gone.has(pattern)).sort()
 }
 
 /** Compares two lists as etcd does: order matters, and `null` differs from an empty list. */
-export function isSameList(left: readonly string[] | null, right: readonly string[] | null): boolean {
+export function isSameNullableList(left: readonly string[] | null, right: readonly string[] | null): boolean {
   if (left === null || right === null) return left === right
   return left.length === right.length && left.every((item, at) => item === right[at])
 }

@@ -1,6 +1,6 @@
 /** Roles: named permissions, and how they change. Rules: docs/rules/etcd-v2.md §4.3. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { type DuplicatePattern, grant, isSameList, type Permissions, revoke } from './permission.ts'
+import { type DuplicatePattern, grant, isSameNullableList, type Permissions, revoke } from './permission.ts'
 
 export type Role = RoleChange & { readonly name: string; readonly permissions: Permissions }
 
@@ -11,17 +11,17 @@ export type Role = RoleChange & { readonly name: string; readonly permissions: P
 export type RoleChange = { readonly grant?: Permissions; readonly revoke?: Permissions }
 
 /** The reason why an update of a role is rejected. */
-export type RoleRefusal = DuplicatePattern | { readonly kind: 'nothing-changes' }
+export type RoleUpdateError = DuplicatePattern | { readonly kind: 'nothing-changes' }
 
 /** Applies the grants and then the revocations. Lists that change are sorted and have no duplicates. */
-export function updateRole(role: Role, change: RoleChange): Result<Role, RoleRefusal> {
+export function updateRole(role: Role, change: RoleChange): Result<Role, RoleUpdateError> {
   const granted = change.grant === undefined ? ok(role.permissions) : grant(role.permissions, change.grant)
   if (!granted.ok) return granted
   const permissions = change.revoke === undefined ? granted.value : revoke(granted.value, change.revoke)
   const isSame =
     role.grant === undefined &&
     role.revoke === undefined &&
-    isSameList(role.permissions.read, permissions.read) &&
-    isSameList(role.permissions.write, permissions.write)
+    isSameNullableList(role.permissions.read, permissions.read) &&
+    isSameNullableList(role.permissions.write, permissions.write)
   return isSame ? err({ kind: 'nothing-changes' }) : ok({ name: role.name, permissions })
 }

@@ -33,7 +33,7 @@ type StoreDelete = {
 }
 
 /** The identity of the agent, and the cluster state that the rules depend on. */
-export type AgentFacts = {
+export type AgentAuthContext = {
   /** The machine ID in the agent's certificate. */
   readonly machine: string
   /** The key prefixes of fleet and of the overlay, without a trailing slash. */
@@ -49,9 +49,9 @@ export type AgentFacts = {
  * A condition that an agent's write must meet. `name` is the key segment that matched the `*` in the permission's
  * pattern.
  */
-type Condition<Request> = (request: Request, facts: AgentFacts, name: string) => boolean
+type Condition<Request> = (request: Request, facts: AgentAuthContext, name: string) => boolean
 
-export type AgentRight = {
+export type AgentStorePermission = {
   /**
    * A key pattern. `ID` is the agent's machine ID, `*` any one path segment, and `/**` the key itself and its subtree.
    */
@@ -71,7 +71,7 @@ const valueLengthMax = 1024 * 1024
 const keyLengthMax = 1024
 
 /** An agent's permissions on keys outside fleet's registry. `agentRights` of `@cluster/fleet` includes them. */
-export const agentRightsOutsideFleet: readonly AgentRight[] = [
+export const agentNonRegistryPermissions: readonly AgentStorePermission[] = [
   { key: 'OVERLAY/**', read: true },
   {
     key: 'OVERLAY/subnets/*',
@@ -91,7 +91,11 @@ const openRoutes = ['GET /version', 'GET /health', 'GET /v2/members']
  * Decides whether an agent may make a store request. The returned rule never quotes the agent's input, so it is safe to
  * log.
  */
-export function decideForAgent(rights: readonly AgentRight[], request: StoreRequest, facts: AgentFacts): Decision {
+export function authorizeAgentRequest(
+  rights: readonly AgentStorePermission[],
+  request: StoreRequest,
+  facts: AgentAuthContext,
+): Decision {
   if (request.kind === 'route') {
     const isOpen = openRoutes.includes(`${request.method} ${request.path}`)
     return { kind: isOpen ? 'allow' : 'deny', rule: `beside keys, an agent may only ${openRoutes.join(', ')}` }
@@ -118,7 +122,7 @@ export function decideForAgent(rights: readonly AgentRight[], request: StoreRequ
  * Matches a key against a pattern. Returns the segment that matched `*` (empty without one), or undefined if the key
  * does not match. The machine ID is compared literally.
  */
-function nameIn(parts: readonly string[], pattern: string, facts: AgentFacts): string | undefined {
+function nameIn(parts: readonly string[], pattern: string, facts: AgentAuthContext): string | undefined {
   const { fleet, overlay, machine } = facts
   const [top = '', ...below] = pattern.split('/')
   const root = top.replace(/^FLEET|^OVERLAY/, (word) => (word === 'FLEET' ? fleet : overlay)).split('/')

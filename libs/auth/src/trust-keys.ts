@@ -2,7 +2,7 @@
  * The store keys below `prefix` through which the cluster's CA and the machines communicate. `@cluster/trust` reads and
  * writes them, and agents' permissions refer to them. All machines watch `updates`; only the CA needs `reports`.
  */
-export const trustKeysOf = (prefix: string) => ({
+export const trustStoreKeyPaths = (prefix: string) => ({
   updates: `${prefix}/news`,
   revocationLists: `${prefix}/news/revoked`,
   trustBundle: `${prefix}/news/authorities`,

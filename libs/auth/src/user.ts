@@ -1,6 +1,6 @@
 /** Users, each with a password hash and role names, and their updates. See docs/rules/etcd-v2.md §4.3. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { isSameList } from './permission.ts'
+import { isSameNullableList } from './permission.ts'
 
 export type User = {
   readonly name: string
@@ -20,13 +20,13 @@ export type UserChange = {
 }
 
 /** The reason why an update of a user is rejected. */
-export type UserRefusal =
+export type UserUpdateError =
   | { readonly kind: 'already-granted'; readonly role: string }
   | { readonly kind: 'not-granted'; readonly role: string }
   | { readonly kind: 'nothing-changes' }
 
 /** Applies the grants and then the revocations. The resulting roles are sorted and have no duplicates. */
-export function updateUser(user: User, change: UserChange): Result<User, UserRefusal> {
+export function updateUser(user: User, change: UserChange): Result<User, UserUpdateError> {
   const roles = new Set(user.roles ?? [])
   for (const role of change.grant) {
     if (roles.has(role)) return err({ kind: 'already-granted', role })
@@ -36,6 +36,6 @@ export function updateUser(user: User, change: UserChange): Result<User, UserRef
     if (!roles.delete(role)) return err({ kind: 'not-granted', role })
   }
   const updated = { ...user, passwordHash: change.passwordHash ?? user.passwordHash, roles: [...roles].sort() }
-  const isSame = updated.passwordHash === user.passwordHash && isSameList(updated.roles, user.roles)
+  const isSame = updated.passwordHash === user.passwordHash && isSameNullableList(updated.roles, user.roles)
   return isSame ? err({ kind: 'nothing-changes' }) : ok(updated)
 }

@@ -5,7 +5,7 @@
 import { assert } from '@cluster/prelude'
 import { booleanFlag } from './flag-types.ts'
 import { type Flags, type FlagValues, mapFlags, type ParsedFlags } from './flags.ts'
-import type { FlagDialect, PassThrough } from './parse-flags.ts'
+import type { FlagDialect, PassThroughArgsPolicy } from './parse-flags.ts'
 
 /** The parsed arguments of one run of a command. */
 export type Invocation<F extends Flags = Record<never, never>> = {
@@ -45,7 +45,7 @@ type Documentation = {
 
 /** A command with typed flags, as passed to `defineCommand`. */
 export type CommandDeclaration<Context, F extends Flags> = Documentation &
-  PassThrough<keyof F> & {
+  PassThroughArgsPolicy<keyof F> & {
     /** The synopsis after the command's name: `[--no-block] UNIT...`. */
     readonly usage?: string | undefined
     readonly flags?: F | undefined
@@ -78,7 +78,7 @@ export type CommandEntry<Context> = CommandSummary & {
 }
 
 /** A flag dialect, and the rules for naming commands. */
-export type Dialect = FlagDialect & {
+export type CommandLineDialect = FlagDialect & {
   /** A top-level command may be shortened to any unique prefix. */
   readonly abbreviations: boolean
   /** The names of the built-in help command. */
@@ -98,7 +98,7 @@ export type CommandLine<Context, Globals extends Flags = Flags> = {
   /** If set, each global flag is also a variable with this prefix. The flag wins; an empty variable counts as unset. */
   readonly environmentPrefix?: string | undefined
   /** The rules for parsing flags and command names. Default: `gnuSyntax`, with abbreviated command names allowed. */
-  readonly dialect?: Dialect | undefined
+  readonly dialect?: CommandLineDialect | undefined
   /** Exit code for usage errors. Default: 2. */
   readonly usageExitCode?: number | undefined
   readonly commands: readonly CommandEntry<Context>[]
@@ -131,7 +131,7 @@ export function defineCommand<Context, F extends Flags = Record<never, never>>(
 }
 
 /** Builds the argument of a command's `run` from the result of `parseFlags`. */
-export const invocationOf = <F extends Flags>(
+export const createInvocation = <F extends Flags>(
   flags: F,
   { values, sources, args }: ParsedFlags<F> & { readonly args: readonly string[] },
 ): Invocation<F> => ({ flags: values, given: mapFlags(flags, (key) => sources[key]?.kind !== 'default'), args })

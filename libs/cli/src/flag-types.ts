@@ -52,10 +52,10 @@ export const booleanFlag = (options: FlagOptions<boolean>): Flag<boolean> =>
     { placeholder: 'BOOLEAN', parse: parseBoolean, render: String, isSwitch: true },
   )
 
-const parseBoolean = (text: string): Result<boolean, string> => orExpected(parseGoBoolean(text), 'true or false')
+const parseBoolean = (text: string): Result<boolean, string> => toFlagParseResult(parseGoBoolean(text), 'true or false')
 
 /** Turns the `undefined` of a failed parse into a flag's error. */
-export const orExpected = <T>(value: T | undefined, expected: string): Result<T, string> =>
+export const toFlagParseResult = <T>(value: T | undefined, expected: string): Result<T, string> =>
   value === undefined ? err(`expected ${expected}`) : ok(value)
 
 /** A flag that takes one of a few words. With `default: undefined`, its value is absent unless the flag is given. */
@@ -67,7 +67,7 @@ export function choiceFlag<const Choice extends string, const Default extends Ch
   readonly default: Default
 }): Flag<Choice | Default> {
   const find = (text: string): Choice | undefined => choices.find((one) => one === text)
-  const parse = (text: string): Result<Choice, string> => orExpected(find(text), `one of ${choices.join(', ')}`)
+  const parse = (text: string): Result<Choice, string> => toFlagParseResult(find(text), `one of ${choices.join(', ')}`)
   const placeholder = choices.join('|')
   return defineFlag<Choice | Default>(options, { placeholder, parse, render: (value) => value ?? '', choices })
 }

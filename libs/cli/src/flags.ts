@@ -73,7 +73,7 @@ export const accumulateFlag = ({ repeats }: Flag, previous: unknown, next: unkno
   repeats && Array.isArray(previous) && Array.isArray(next) ? [...previous, ...next] : next
 
 /** Renders a source as `file:line`, `environment NAME`, `flag --name` or `default`. */
-export function describeSource(source: FlagSource): string {
+export function describeFlagSource(source: FlagSource): string {
   switch (source.kind) {
     case 'default':
       return 'default'
@@ -90,5 +90,5 @@ export function describeSource(source: FlagSource): string {
 export const flagName = (key: string): string => key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 
 /** The environment variable of a flag: `FLEETCTL_` and `sshTimeout` or `ssh-timeout` → `FLEETCTL_SSH_TIMEOUT`. */
-export const variableName = (prefix: string, key: string): string =>
+export const flagEnvVariableName = (prefix: string, key: string): string =>
   prefix + flagName(key).toUpperCase().replaceAll('-', '_')

@@ -43,7 +43,7 @@ export function renderHelp<Context>({ program, summary, examples, commands, flag
         const members = shown.filter((command) => titleOf(command) === title)
         return [title, members.map(({ name, summary: does }) => [name.padEnd(width), does] as const)] as const
       }),
-      ['Global flags', flagRows({ ...builtInFlags, ...flags })],
+      ['Global flags', flagHelpRows({ ...builtInFlags, ...flags })],
     ],
     last: `Help for one command: ${program} COMMAND --help`,
   })
@@ -62,7 +62,7 @@ export function renderCommandHelp<Context>(program: string, command: LoadedComma
   return renderHelpPage({
     ...page,
     paragraphs: [`Usage: ${program} ${name} ${command.usage ?? ''}`.trimEnd(), ...paragraphs],
-    lists: [['Flags', flagRows(command.flags ?? {})]],
+    lists: [['Flags', flagHelpRows(command.flags ?? {})]],
     last: `Global flags: ${program} --help`,
   })
 }
@@ -87,7 +87,7 @@ function exampleLines(examples: readonly Example[]): readonly string[] {
 }
 
 /** Returns the spelling and the description of each visible flag, sorted by name. */
-export const flagRows = (flags: Flags): readonly (readonly [string, string])[] =>
+export const flagHelpRows = (flags: Flags): readonly (readonly [string, string])[] =>
   Object.entries(flags)
     .filter(([, { hidden }]) => hidden !== true)
     .map(([key, flag]) => [flagName(key), flag] as const)

@@ -29,30 +29,30 @@ export {
   stringFlag,
 } from './flag-types.ts'
 export type { Flag, Flags, FlagValues, ParsedFlags } from './flags.ts'
-export { type Io, ioOf, memoryIo } from './io.ts'
-export { type OutputForm, outputFlag, printJson, printTable, renderLines, type Table } from './output.ts'
+export { createProcessIo, type Io, memoryIo } from './io.ts'
+export { type OutputFormat, outputFlag, printJson, printTable, renderLines, type Table } from './output.ts'
 export { type Progress, startProgress } from './progress.ts'
 export { readPassword } from './read-password.ts'
 export { runCommandLine } from './run.ts'
-export { type Paint, paintFor } from './terminal.ts'
+export { createTerminalColors, type TerminalColors } from './terminal.ts'
 export { wrapText } from './wrap-text.ts'
 
 // Building blocks for daemons, for programs that imitate another program's command line, and for manual pages.
 
-export { builtInFlags, invocationOf, type LoadedCommand, loadAllCommands, loadCommand } from './command.ts'
+export { builtInFlags, createInvocation, type LoadedCommand, loadAllCommands, loadCommand } from './command.ts'
 export { printError } from './exit.ts'
-export { orExpected } from './flag-types.ts'
+export { toFlagParseResult } from './flag-types.ts'
 export {
   accumulateFlag,
-  describeSource,
+  describeFlagSource,
   type FlagSetting,
   type FlagSource,
+  flagEnvVariableName,
   flagName,
-  variableName,
   withDefaults,
 } from './flags.ts'
-export { alignColumns, flagRows } from './help.ts'
-export { untilReaderGone } from './io.ts'
+export { alignColumns, flagHelpRows } from './help.ts'
+export { runUntilStdoutCloses } from './io.ts'
 export { describeFlagError, type FlagDialect, type FlagError, parseFlags } from './parse-flags.ts'
 export { gnuSyntax, goSyntax, scanArguments } from './scan.ts'
 export { renderTable } from './table.ts'

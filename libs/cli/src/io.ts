@@ -4,7 +4,7 @@
  * to completion.
  */
 import { sanitizeForTerminal } from './terminal-text.ts'
-import type { ReaderWatch } from './watch-reader.ts'
+import type { BrokenPipeWatch } from './watch-reader.ts'
 
 export type OutputSink = {
   /**
@@ -28,8 +28,8 @@ export type Io = {
   /** For progress, warnings and errors. */
   readonly stderr: OutputSink
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Detects that the reader of stdout has gone, even while nothing is written. See `untilReaderGone`. */
-  readonly watchReader: () => Promise<ReaderWatch>
+  /** Detects that the reader of stdout has gone, even while nothing is written. See `runUntilStdoutCloses`. */
+  readonly watchReader: () => Promise<BrokenPipeWatch>
 }
 
 /** The part of a Node.js output stream, such as `process.stdout`, that this file uses. */
@@ -51,7 +51,7 @@ export type ProcessLike = {
 }
 
 /** Wraps the streams and environment of `process`. A broken pipe is ignored; any other write error ends the program. */
-export function ioOf(process: ProcessLike): Io {
+export function createProcessIo(process: ProcessLike): Io {
   const gone = new AbortController()
   const { stdout, stderr, env, pid } = process
   return {
@@ -60,7 +60,7 @@ export function ioOf(process: ProcessLike): Io {
     stdout: sinkOf(stdout, () => gone.abort()),
     stderr: sinkOf(stderr, () => undefined),
     env,
-    watchReader: async () => (await import('./watch-reader.ts')).watchReader({ fd: stdout.fd, pid, gone }),
+    watchReader: async () => (await import('./watch-reader.ts')).watchForBrokenPipe({ fd: stdout.fd, pid, gone }),
   }
 }
 
@@ -86,7 +86,7 @@ function sinkOf(stream: OutputStream, onReaderGone: () => void): OutputSink {
  * Runs an endless command, such as following a log, until `signal` fires or the reader of stdout goes away. The second
  * case counts as success, so `journal --follow web | grep -m1 ready && echo up` works.
  */
-export async function untilReaderGone(
+export async function runUntilStdoutCloses(
   io: Pick<Io, 'watchReader'>,
   signal: AbortSignal,
   run: (signal: AbortSignal) => Promise<number>,

@@ -3,15 +3,15 @@
 import { choiceFlag } from './flag-types.ts'
 import type { Flag } from './flags.ts'
 import type { Io } from './io.ts'
-import { cellText, renderTable } from './table.ts'
+import { escapeTableCell, renderTable } from './table.ts'
 
 /** The values of `--output`. `plain` is the table without its heading, with one TAB between cells. */
 const outputForms = ['table', 'plain', 'json'] as const
 
-export type OutputForm = (typeof outputForms)[number]
+export type OutputFormat = (typeof outputForms)[number]
 
 /** `--output`, for every command that prints data. */
-export const outputFlag: Flag<OutputForm> = choiceFlag({
+export const outputFlag: Flag<OutputFormat> = choiceFlag({
   choices: outputForms,
   default: 'table',
   placeholder: 'FORM',
@@ -28,9 +28,9 @@ export type Table = {
 }
 
 /** Writes a table to stdout in the given format. */
-export function printTable(io: Io, form: OutputForm, { heading, rows, withoutHeading = false, json }: Table): void {
+export function printTable(io: Io, form: OutputFormat, { heading, rows, withoutHeading = false, json }: Table): void {
   if (form === 'json') printJson(io, json)
-  else if (form === 'plain') io.stdout.write(renderLines(rows.map((row) => row.map(cellText).join('\t'))))
+  else if (form === 'plain') io.stdout.write(renderLines(rows.map((row) => row.map(escapeTableCell).join('\t'))))
   else io.stdout.write(renderTable(withoutHeading ? rows : [heading, ...rows]))
 }
 

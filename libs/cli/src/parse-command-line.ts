@@ -5,16 +5,22 @@ import {
   type Command,
   type CommandGroup,
   type CommandLine,
+  type CommandLineDialect,
   type CommandSummary,
-  type Dialect,
+  createInvocation,
   type Invocation,
-  invocationOf,
   type LoadedCommand,
   loadCommand,
   visibleCommands,
 } from './command.ts'
-import { type Flags, type ParsedFlags, variableName } from './flags.ts'
-import { collectFlags, convertFlags, describeFlagError, type FlagOccurrence, findFlag } from './parse-flags.ts'
+import { type Flags, flagEnvVariableName, type ParsedFlags } from './flags.ts'
+import {
+  collectFlagOccurrences,
+  convertFlagValues,
+  describeFlagError,
+  type FlagOccurrence,
+  findFlag,
+} from './parse-flags.ts'
 import { gnuSyntax, scanArguments } from './scan.ts'
 import type { UsageError } from './usage.ts'
 
@@ -32,7 +38,7 @@ export type ParsedCommandLine<Context, Globals extends Flags> =
   | { readonly kind: 'version' }
   | { readonly kind: 'usage-error'; readonly error: UsageError; readonly command?: LoadedCommand<Context> | undefined }
 
-const defaultDialect: Dialect = { ...gnuSyntax, abbreviations: true, helpCommands: ['help'] }
+const defaultDialect: CommandLineDialect = { ...gnuSyntax, abbreviations: true, helpCommands: ['help'] }
 
 /**
  * Parses a command line without running anything. Without a command, the result is a request for help.
@@ -52,7 +58,7 @@ export async function parseCommandLine<Context, Globals extends Flags>(
   const usageError = (error: UsageError) => ({ kind: 'usage-error', error, command: named }) as const
 
   const ownFlags = command?.flags ?? {}
-  const collected = collectFlags({ ...builtInFlags, ...line.flags, ...ownFlags }, rest, dialect, command)
+  const collected = collectFlagOccurrences({ ...builtInFlags, ...line.flags, ...ownFlags }, rest, dialect, command)
   if (!collected.ok) return usageError(describeFlagError(collected.error))
   const { occurrences, args } = collected.value
   if (isHelp && args[0] !== undefined) return usageError(surplusOperand('help', args[0]))
@@ -64,7 +70,7 @@ export async function parseCommandLine<Context, Globals extends Flags>(
   const unshadowed = [...fromEnvironment(line, occurrences, env), ...occurrences].filter(
     ({ key }) => !(key in ownFlags),
   )
-  const globals = convertFlags(line.flags, unshadowed, dialect)
+  const globals = convertFlagValues(line.flags, unshadowed, dialect)
   if (!globals.ok) return usageError(describeFlagError(globals.error))
   if (command === undefined) {
     if (named === undefined || !('subcommands' in named) || named.defaultSubcommand === 'help') {
@@ -73,11 +79,16 @@ export async function parseCommandLine<Context, Globals extends Flags>(
     const names = visibleCommands(named.subcommands).map(({ name }) => name)
     return usageError({ message: `${named.name} needs a command: ${names.join(', ')}` })
   }
-  const own = convertFlags(ownFlags, occurrences, dialect)
+  const own = convertFlagValues(ownFlags, occurrences, dialect)
   if (!own.ok) return usageError(describeFlagError(own.error))
   const surplus = args[command.argsMax ?? args.length]
   if (surplus !== undefined) return usageError(surplusOperand(command.name, surplus))
-  return { kind: 'run', command, invocation: invocationOf(ownFlags, { ...own.value, args }), globals: globals.value }
+  return {
+    kind: 'run',
+    command,
+    invocation: createInvocation(ownFlags, { ...own.value, args }),
+    globals: globals.value,
+  }
 }
 
 type Resolved<Context> = {
@@ -91,7 +102,7 @@ type Resolved<Context> = {
 async function resolveCommand<Context>(
   line: CommandLine<Context>,
   argv: readonly string[],
-  dialect: Dialect,
+  dialect: CommandLineDialect,
 ): Promise<Resolved<Context>> {
   const globals = { ...builtInFlags, ...line.flags }
   let rest = argv
@@ -129,7 +140,7 @@ async function resolveCommand<Context>(
 function firstOperand(
   argv: readonly string[],
   flagSets: readonly Flags[],
-  dialect: Dialect,
+  dialect: CommandLineDialect,
 ): { readonly index: number; readonly followsUnknownFlag: boolean } {
   const lookup = (name: string) => flagSets.map((flags) => findFlag(flags, name)).find((flag) => flag !== undefined)
   let followsUnknownFlag = false
@@ -167,7 +178,7 @@ function fromEnvironment(
 ): readonly FlagOccurrence[] {
   if (environmentPrefix === undefined) return []
   return Object.keys(flags).flatMap((key): readonly FlagOccurrence[] => {
-    const variable = variableName(environmentPrefix, key)
+    const variable = flagEnvVariableName(environmentPrefix, key)
     const text = env[variable] ?? ''
     if (text === '' || occurrences.some((given) => given.key === key)) return []
     return [{ key, spelling: variable, text, source: { kind: 'environment', variable } }]

@@ -42,7 +42,7 @@ export type FlagOccurrence = {
 }
 
 /** How a command treats the arguments that it passes on to another program. */
-export type PassThrough<Key = string> = {
+export type PassThroughArgsPolicy<Key = string> = {
   /** How many operands belong to the command. Everything after them is passed on unparsed, flags included. */
   readonly ownArgsMax?: ((isGiven: (flag: Key) => boolean) => number) | undefined
   /** `--` stays among the operands, so that the command can see where the other program begins. */
@@ -55,9 +55,9 @@ export function parseFlags<F extends Flags>(
   argv: readonly string[],
   dialect: FlagDialect,
 ): Result<ParsedFlags<F> & { readonly args: readonly string[] }, FlagError> {
-  const collected = collectFlags(flags, argv, dialect)
+  const collected = collectFlagOccurrences(flags, argv, dialect)
   if (!collected.ok) return collected
-  const parsed = convertFlags(flags, collected.value.occurrences, dialect)
+  const parsed = convertFlagValues(flags, collected.value.occurrences, dialect)
   return parsed.ok ? ok({ ...parsed.value, args: collected.value.args }) : parsed
 }
 
@@ -69,11 +69,11 @@ export function findFlag(flags: Flags, name: string): (Flag & { readonly key: st
 }
 
 /** Separates flags from operands, without checking the values yet. */
-export function collectFlags(
+export function collectFlagOccurrences(
   flags: Flags,
   argv: readonly string[],
   syntax: FlagSyntax,
-  { ownArgsMax = () => Number.POSITIVE_INFINITY, keepsTerminator = false }: PassThrough = {},
+  { ownArgsMax = () => Number.POSITIVE_INFINITY, keepsTerminator = false }: PassThroughArgsPolicy = {},
 ): Result<{ readonly occurrences: readonly FlagOccurrence[]; readonly args: readonly string[] }, FlagError> {
   const occurrences: FlagOccurrence[] = []
   const args: string[] = []
@@ -96,7 +96,7 @@ export function collectFlags(
 }
 
 /** Converts the occurrences of `flags` to typed values. Occurrences of other flags are skipped. */
-export function convertFlags<F extends Flags>(
+export function convertFlagValues<F extends Flags>(
   flags: F,
   occurrences: readonly FlagOccurrence[],
   { rejectsMixedAliases = false }: FlagDialect,

@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { ClusterError, nearestWords } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { isInterruption, printError } from './exit.ts'
-import { ioOf, memoryIo, untilReaderGone } from './io.ts'
+import { createProcessIo, memoryIo, runUntilStdoutCloses } from './io.ts'
 import { printJson, printTable } from './output.ts'
 import { startProgress } from './progress.ts'
-import { paintFor } from './terminal.ts'
-import { watchReader } from './watch-reader.ts'
+import { createTerminalColors } from './terminal.ts'
+import { watchForBrokenPipe } from './watch-reader.ts'
 
 class Stream extends EventEmitter {
   readonly isTTY = true
@@ -26,7 +26,7 @@ const processWith = (stdout: Stream) => ({ stdin: memoryIo().stdin, stdout, stde
 describe('the streams of a process', () => {
   it('end silently when the reader has gone', () => {
     const stdout = new Stream()
-    const io = ioOf(processWith(stdout))
+    const io = createProcessIo(processWith(stdout))
     io.stdout.write('one')
     stdout.emit('error', Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }))
     io.stdout.write('two')
@@ -36,16 +36,16 @@ describe('the streams of a process', () => {
   it('a terminal gets our colours and no other escape sequences; a pipe gets everything', () => {
     const [terminal, pipe] = [new Stream(), Object.assign(new Stream(), { isTTY: false })]
     const value = '\u001b[8mhidden\u001b[0m \u001b[2J\u001b]0;title\u0007\r\tend\n'
-    const { stdout } = ioOf(processWith(terminal))
-    stdout.write(`${paintFor(stdout, {}).bad('failed')}: ${value}`)
+    const { stdout } = createProcessIo(processWith(terminal))
+    stdout.write(`${createTerminalColors(stdout, {}).bad('failed')}: ${value}`)
     expect(terminal.text).toBe('\u001b[31mfailed\u001b[39m: hidden <U+001B>[2J<U+001B>]0;title<U+0007><U+000D>\tend\n')
-    ioOf(processWith(pipe)).stdout.write(value)
+    createProcessIo(processWith(pipe)).stdout.write(value)
     expect(pipe.text).toBe(value)
   })
 
   it('do not hide a full disk', () => {
     const stdout = new Stream()
-    ioOf(processWith(stdout))
+    createProcessIo(processWith(stdout))
     const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
     expect(() => stdout.emit('error', full)).toThrow('no space')
   })
@@ -60,17 +60,17 @@ describe('an endless command', () => {
 
   it('exits with 0 when its reader has gone', async () => {
     const reader = new AbortController()
-    const ended = untilReaderGone(memoryIo({ readerGone: reader.signal }), new AbortController().signal, waiting)
+    const ended = runUntilStdoutCloses(memoryIo({ readerGone: reader.signal }), new AbortController().signal, waiting)
     reader.abort()
     expect(await ended).toBe(0)
   })
 
   it('ends as any other when it is interrupted, fails or is over', async () => {
     const person = new AbortController()
-    const ended = untilReaderGone(memoryIo(), person.signal, waiting)
+    const ended = runUntilStdoutCloses(memoryIo(), person.signal, waiting)
     person.abort()
     await expect(ended).rejects.toThrow('aborted')
-    expect(await untilReaderGone(memoryIo(), new AbortController().signal, async () => 3)).toBe(3)
+    expect(await runUntilStdoutCloses(memoryIo(), new AbortController().signal, async () => 3)).toBe(3)
   })
 
   it('is told when the other end of its pipe is closed, though it writes nothing', async () => {
@@ -81,7 +81,7 @@ describe('an endless command', () => {
     const fd = openSync(path, 'w')
     try {
       const gone = new AbortController()
-      using _watch = watchReader({ fd, pid: process.pid, gone })
+      using _watch = watchForBrokenPipe({ fd, pid: process.pid, gone })
       const told = new Promise((resolve) => gone.signal.addEventListener('abort', resolve))
       closeSync(reader)
       await told
@@ -130,11 +130,11 @@ describe('an error', () => {
 
 it('colour appears only on a terminal, and never with NO_COLOR or --no-color', () => {
   const { stdout } = memoryIo({ isTerminal: true })
-  expect(paintFor(stdout, {}).good('x')).not.toBe('x')
-  expect(paintFor(stdout, { NO_COLOR: '1' }).good('x')).toBe('x')
-  expect(paintFor(stdout, { TERM: 'dumb' }).good('x')).toBe('x')
-  expect(paintFor(stdout, {}, { noColor: true }).bad('x')).toBe('x')
-  expect(paintFor(memoryIo().stdout, {}).bold('x')).toBe('x')
+  expect(createTerminalColors(stdout, {}).good('x')).not.toBe('x')
+  expect(createTerminalColors(stdout, { NO_COLOR: '1' }).good('x')).toBe('x')
+  expect(createTerminalColors(stdout, { TERM: 'dumb' }).good('x')).toBe('x')
+  expect(createTerminalColors(stdout, {}, { noColor: true }).bad('x')).toBe('x')
+  expect(createTerminalColors(memoryIo().stdout, {}).bold('x')).toBe('x')
 })
 
 describe('progress', () => {

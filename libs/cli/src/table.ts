@@ -3,7 +3,7 @@
  * character (docs/rules/fleet.md §10.3): scripts cut fleet's tables at TABs and count on their number.
  */
 
-import { visibleControls } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 const tabWidth = 8
 const padding = 1
@@ -16,7 +16,7 @@ const padding = 1
  * have it. Width is counted in code points. Control characters are shown as their numbers: no cell makes a row or a column.
  */
 export function renderTable(cells: readonly (readonly string[])[]): string {
-  const rows = cells.map((row) => row.map(cellText))
+  const rows = cells.map((row) => row.map(escapeTableCell))
   const widths = rows.map((): number[] => [])
   const columns = rows.reduce((most, row) => Math.max(most, row.length), 0)
   for (let column = 0; column < columns - 1; column += 1) setColumnWidths(rows, widths, column)
@@ -24,7 +24,7 @@ export function renderTable(cells: readonly (readonly string[])[]): string {
 }
 
 /** Escapes control characters and replaces tabs, so that a cell cannot start a new row or column. */
-export const cellText = (text: string): string => visibleControls(text).replaceAll('\t', ' ')
+export const escapeTableCell = (text: string): string => escapeControlCharacters(text).replaceAll('\t', ' ')
 
 function setColumnWidths(rows: readonly (readonly string[])[], widths: readonly number[][], column: number): void {
   let start = 0

@@ -1,10 +1,10 @@
 /** Prevents escape-sequence injection: all output to a terminal passes through this filter. */
-import { visibleControls } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 /** Moves the cursor to the start of the line and erases the line. */
 export const eraseLine = '\r\u001b[K'
 
-/** The SGR codes that `paintFor` uses, including their resets. */
+/** The SGR codes that `createTerminalColors` uses, including their resets. */
 const ownColours: ReadonlySet<string> = new Set(['1', '2', '22', '31', '32', '39'])
 
 /**
@@ -15,7 +15,7 @@ export function sanitizeForTerminal(text: string): string {
   const start = text.startsWith(eraseLine) ? eraseLine : ''
   const parts = text.slice(start.length).split(/(\n|\u001b\[[\d;]*m)/)
   const shown = parts.map((part, index) => {
-    if (index % 2 === 0) return visibleControls(part)
+    if (index % 2 === 0) return escapeControlCharacters(part)
     return part === '\n' || ownColours.has(part.slice(2, -1)) ? part : ''
   })
   return start + shown.join('')

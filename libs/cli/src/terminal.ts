@@ -2,7 +2,7 @@
 import picocolors from 'picocolors'
 import type { OutputSink } from './io.ts'
 
-export type Paint = {
+export type TerminalColors = {
   readonly good: (text: string) => string
   readonly bad: (text: string) => string
   readonly dim: (text: string) => string
@@ -13,11 +13,11 @@ export type Paint = {
  * Returns the colour functions for a sink. They add no colour unless it is a terminal, nor with a non-empty `NO_COLOR`,
  * `noColor` or `TERM=dumb`.
  */
-export function paintFor(
+export function createTerminalColors(
   sink: OutputSink,
   env: Readonly<Record<string, string | undefined>>,
   { noColor = false }: { readonly noColor?: boolean } = {},
-): Paint {
+): TerminalColors {
   const refused = noColor || (env['NO_COLOR'] ?? '') !== '' || env['TERM'] === 'dumb'
   const { green, red, dim, bold } = picocolors.createColors(sink.isTerminal && !refused)
   return { good: green, bad: red, dim, bold }

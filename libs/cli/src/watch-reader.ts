@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { fstatSync } from 'node:fs'
 
 /** `gone` fires when the pipe's reader has closed it. Dispose of the watch when the command has finished writing. */
-export type ReaderWatch = Disposable & { readonly gone: AbortSignal }
+export type BrokenPipeWatch = Disposable & { readonly gone: AbortSignal }
 
 export type WatchedPipe = {
   /** The pipe's file descriptor. If absent, nothing is watched. */
@@ -19,8 +19,8 @@ export type WatchedPipe = {
 }
 
 /** Starts watching a pipe. The watch does not keep the process alive. */
-export function watchReader({ fd, pid, gone }: WatchedPipe): ReaderWatch {
-  const watch = (stop: () => void): ReaderWatch => ({ gone: gone.signal, [Symbol.dispose]: stop })
+export function watchForBrokenPipe({ fd, pid, gone }: WatchedPipe): BrokenPipeWatch {
+  const watch = (stop: () => void): BrokenPipeWatch => ({ gone: gone.signal, [Symbol.dispose]: stop })
   if (fd === undefined || pid === undefined || !fstatSync(fd).isFIFO()) return watch(() => undefined)
   // `--pid` makes tail exit with this process; otherwise it would hold the write end of the pipe open.
   const tail = spawn('tail', ['-f', `--pid=${pid}`, '/dev/null'], { stdio: ['ignore', fd, 'ignore'] })

@@ -1,6 +1,6 @@
 import { defineCommand, memoryIo, outputFlag, printTable, runCommandLine, stringFlag } from '@cluster/cli'
 
-// A program passes `ioOf(process)` and `process.argv.slice(2)`.
+// A program passes `createProcessIo(process)` and `process.argv.slice(2)`.
 const io = memoryIo()
 const argv = ['list-m']
 

@@ -1,27 +1,27 @@
 /** Substitutes `$private_ipv4`, `$public_ipv4` and their IPv6 forms in user-data. docs/rules/cloud-config.md §4. */
 
 /** The names of the addresses, in the order of their variables in /etc/environment. */
-export const addressNames = ['private_ipv4', 'private_ipv6', 'public_ipv4', 'public_ipv6'] as const
+export const addressPlaceholders = ['private_ipv4', 'private_ipv6', 'public_ipv4', 'public_ipv6'] as const
 
-export type AddressName = (typeof addressNames)[number]
+export type AddressPlaceholder = (typeof addressPlaceholders)[number]
 
 /** The addresses of the machine, by the names that documents use. */
-export type Addresses = { readonly [name in AddressName]?: string | undefined }
+export type Addresses = { readonly [name in AddressPlaceholder]?: string | undefined }
 
 /** The variable of /etc/environment that holds an address. */
-export const addressVariable = (name: AddressName): string => `COREOS_${name.toUpperCase()}`
+export const addressEnvVariable = (name: AddressPlaceholder): string => `COREOS_${name.toUpperCase()}`
 
-export type Substitution = {
+export type SubstitutedUserData = {
   readonly text: string
   /** The variables for which no address is known, each with the line of its first use outside a comment. */
-  readonly unknown: readonly { readonly name: AddressName; readonly line: number }[]
+  readonly unknown: readonly { readonly name: AddressPlaceholder; readonly line: number }[]
 }
 
 /** Replaces each variable whose address is known. `\$private_ipv4` is an escape and loses its backslash. */
-export function substituteAddresses(source: string, addresses: Addresses): Substitution {
-  const unknown = new Map<AddressName, number>()
+export function substituteAddresses(source: string, addresses: Addresses): SubstitutedUserData {
+  const unknown = new Map<AddressPlaceholder, number>()
   let text = source
-  for (const name of addressNames)
+  for (const name of addressPlaceholders)
     text = text.replaceAll(new RegExp(`\\\\?\\$${name}`, 'g'), (found, offset: number, whole: string) => {
       if (found.startsWith('\\')) return found.slice(1)
       const address = addresses[name] ?? ''

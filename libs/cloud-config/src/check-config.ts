@@ -1,12 +1,12 @@
 /** Validates the values of a document and reports each problem at its line. docs/rules/cloud-config.md §11.2, §13. */
 import { cleanGoPath, goQuote } from '@cluster/go-text'
 import { lintUnit, unitNameParts } from '@cluster/unit-file'
-import { type CloudConfig, type DropIn, documentFields, type Fields, type UnitEntry } from './fields.ts'
+import { type CloudConfig, cloudConfigSchema, type DropIn, type SectionSchema, type UnitEntry } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
-import type { ParsedConfig, Places } from './read-config.ts'
+import type { ParsedConfig, SourcePositions } from './read-config.ts'
 
 export function checkConfig({ config, places }: ParsedConfig, report: FindingReporter): void {
-  checkAllowed(documentFields, config, places, report)
+  checkAllowed(cloudConfigSchema, config, places, report)
   checkFiles(config, places, report)
   checkUsers(config, places, report)
   for (const unit of config.coreos?.units ?? []) checkUnit(unit, places, report)
@@ -14,7 +14,7 @@ export function checkConfig({ config, places }: ParsedConfig, report: FindingRep
   checkHosts(config, places, report)
 }
 
-function checkAllowed(fields: Fields, section: object, places: Places, report: FindingReporter): void {
+function checkAllowed(fields: SectionSchema, section: object, places: SourcePositions, report: FindingReporter): void {
   for (const [key, value] of Object.entries(section)) {
     const field = fields[key]
     if (field?.takes === 'section') checkAllowed(field.fields, value, places, report)
@@ -24,7 +24,11 @@ function checkAllowed(fields: Fields, section: object, places: Places, report: F
   }
 }
 
-function checkFiles({ write_files: files = [] }: CloudConfig, { lineOf }: Places, report: FindingReporter): void {
+function checkFiles(
+  { write_files: files = [] }: CloudConfig,
+  { lineOf }: SourcePositions,
+  report: FindingReporter,
+): void {
   for (const file of files) {
     if (cleanGoPath(`/${file.path ?? ''}`) === '/') {
       const remedy = 'add “path: /…”, indented like the other keys of the file'
@@ -38,7 +42,7 @@ function checkFiles({ write_files: files = [] }: CloudConfig, { lineOf }: Places
   }
 }
 
-function checkUsers({ users = [] }: CloudConfig, { lineOf }: Places, report: FindingReporter): void {
+function checkUsers({ users = [] }: CloudConfig, { lineOf }: SourcePositions, report: FindingReporter): void {
   for (const user of users) {
     const { name, coreos_ssh_import_url: url } = user
     if (name === undefined) report.error('missing-name', lineOf(user), 'this user has no name', 'add “name: …”')
@@ -55,7 +59,7 @@ function checkUsers({ users = [] }: CloudConfig, { lineOf }: Places, report: Fin
 /** Units of systemd-networkd and udev, which systemd itself does not know. */
 export const isNetworkUnit = (name: string): boolean => /\.(network|netdev|link)$/.test(name)
 
-function checkUnit(unit: UnitEntry, places: Places, report: FindingReporter): void {
+function checkUnit(unit: UnitEntry, places: SourcePositions, report: FindingReporter): void {
   const { name } = unit
   const { lineOf } = places
   if (name === undefined) {
@@ -78,7 +82,7 @@ function checkUnit(unit: UnitEntry, places: Places, report: FindingReporter): vo
   }
 }
 
-function checkDropIn(dropIn: DropIn, unit: string, places: Places, report: FindingReporter): void {
+function checkDropIn(dropIn: DropIn, unit: string, places: SourcePositions, report: FindingReporter): void {
   const { name } = dropIn
   const line = places.lineOf(dropIn, 'name')
   if (name === undefined) {
@@ -94,7 +98,7 @@ function checkDropIn(dropIn: DropIn, unit: string, places: Places, report: Findi
 }
 
 /** Lints the text of a unit and reports lint's errors as warnings. */
-function lintText(section: UnitEntry | DropIn, path: string, places: Places, report: FindingReporter): void {
+function lintText(section: UnitEntry | DropIn, path: string, places: SourcePositions, report: FindingReporter): void {
   if (section.content === undefined) return
   const textLine = places.textLineOf(section, 'content')
   for (const { severity, range, message, remedy } of lintUnit({ path, text: section.content })) {
@@ -103,7 +107,7 @@ function lintText(section: UnitEntry | DropIn, path: string, places: Places, rep
   }
 }
 
-function checkDiscovery({ coreos }: CloudConfig, { lineOf }: Places, report: FindingReporter): void {
+function checkDiscovery({ coreos }: CloudConfig, { lineOf }: SourcePositions, report: FindingReporter): void {
   const url = coreos?.etcd?.['discovery']
   if (coreos?.etcd === undefined || typeof url !== 'string') return
   const hasPlace = /^(\/|[a-z][a-z0-9+.-]*:)/i.test(url)
@@ -112,7 +116,7 @@ function checkDiscovery({ coreos }: CloudConfig, { lineOf }: Places, report: Fin
   report.warning('invalid-value', lineOf(coreos.etcd, 'discovery'), 'discovery URL is not valid', remedy)
 }
 
-function checkHosts(config: CloudConfig, { lineOf }: Places, report: FindingReporter): void {
+function checkHosts(config: CloudConfig, { lineOf }: SourcePositions, report: FindingReporter): void {
   const value = config.manage_etc_hosts
   if (value === undefined) return
   const line = lineOf(config, 'manage_etc_hosts')

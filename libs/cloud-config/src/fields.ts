@@ -6,7 +6,7 @@ type Common = {
 }
 
 /** A scalar field, which may become an environment variable of a service. */
-export type ScalarField = Common & {
+export type ScalarFieldSchema = Common & {
   readonly takes: 'text' | 'integer' | 'number' | 'boolean'
   /** The valid values. An empty string is always accepted. */
   readonly allowed?: { readonly pattern: RegExp; readonly remedy: string } | undefined
@@ -14,17 +14,17 @@ export type ScalarField = Common & {
   readonly variable?: string | undefined
 }
 
-export type Field =
-  | ScalarField
+export type FieldSchema =
+  | ScalarFieldSchema
   | (Common & { readonly takes: 'texts' })
-  | (Common & { readonly takes: 'section' | 'sections'; readonly fields: Fields })
+  | (Common & { readonly takes: 'section' | 'sections'; readonly fields: SectionSchema })
 
-export type Fields = { readonly [key: string]: Field }
+export type SectionSchema = { readonly [key: string]: FieldSchema }
 
-type ScalarFields = { readonly [key: string]: ScalarField }
+type ScalarFields = { readonly [key: string]: ScalarFieldSchema }
 
 /** The values of a section. Empty strings, 0 and false mean "not set" and are omitted. */
-export type ValuesOf<F> = { readonly [Key in keyof F]?: ValueOf<F[Key]> | undefined }
+export type SectionValues<F> = { readonly [Key in keyof F]?: ValueOf<F[Key]> | undefined }
 
 type ValueOf<F> = F extends { readonly takes: 'text' }
   ? string
@@ -33,20 +33,20 @@ type ValueOf<F> = F extends { readonly takes: 'text' }
     : F extends { readonly takes: 'texts' }
       ? readonly string[]
       : F extends { readonly takes: 'section'; readonly fields: infer Inner }
-        ? ValuesOf<Inner>
+        ? SectionValues<Inner>
         : F extends { readonly takes: 'sections'; readonly fields: infer Inner }
-          ? readonly ValuesOf<Inner>[]
-          : F extends ScalarField
+          ? readonly SectionValues<Inner>[]
+          : F extends ScalarFieldSchema
             ? string | number | boolean
             : never
 
 const text = { takes: 'text' } as const
 const boolean = { takes: 'boolean' } as const
 const texts = { takes: 'texts' } as const
-const section = <const F extends Fields>(fields: F) => ({ takes: 'section', fields }) as const
-const sections = <const F extends Fields>(fields: F) => ({ takes: 'sections', fields }) as const
+const section = <const F extends SectionSchema>(fields: F) => ({ takes: 'section', fields }) as const
+const sections = <const F extends SectionSchema>(fields: F) => ({ takes: 'sections', fields }) as const
 
-const oneOf = (...values: readonly string[]): ScalarField['allowed'] => ({
+const oneOf = (...values: readonly string[]): ScalarFieldSchema['allowed'] => ({
   pattern: new RegExp(`^(${values.map((value) => value.replaceAll('+', '\\+')).join('|')})$`),
   remedy: `write one of ${values.join(', ')}`,
 })
@@ -65,7 +65,10 @@ const variables = (prefix: string, keys: string): ScalarFields =>
     }),
   )
 
-const change = (fields: ScalarFields, changes: { readonly [key: string]: Partial<ScalarField> }): ScalarFields => ({
+const change = (
+  fields: ScalarFields,
+  changes: { readonly [key: string]: Partial<ScalarFieldSchema> },
+): ScalarFields => ({
   ...fields,
   ...Object.fromEntries(Object.entries(changes).map(([key, part]) => [key, { ...(fields[key] ?? text), ...part }])),
 })
@@ -165,7 +168,7 @@ export const isUnitCommand = (word: string): word is UnitCommand => unitCommands
 
 const importsKeys = { deprecated: 'trying to fetch from a remote endpoint introduces too many intermittent errors' }
 
-export const documentFields = {
+export const cloudConfigSchema = {
   hostname: text,
   ssh_authorized_keys: texts,
   users: sections({
@@ -221,13 +224,13 @@ export const documentFields = {
       drop_ins: sections({ name: text, content: text }),
     }),
   }),
-} as const satisfies Fields
+} as const satisfies SectionSchema
 
 /** A parsed cloud-config document. Keys are spelled with underscores. */
-export type CloudConfig = ValuesOf<typeof documentFields>
+export type CloudConfig = SectionValues<typeof cloudConfigSchema>
 
 type CoreosSection = NonNullable<CloudConfig['coreos']>
 export type User = NonNullable<CloudConfig['users']>[number]
-export type FileEntry = NonNullable<CloudConfig['write_files']>[number]
+export type WriteFilesEntry = NonNullable<CloudConfig['write_files']>[number]
 export type UnitEntry = NonNullable<CoreosSection['units']>[number]
 export type DropIn = NonNullable<UnitEntry['drop_ins']>[number]

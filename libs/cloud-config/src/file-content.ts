@@ -3,7 +3,7 @@
 import { goQuote } from '@cluster/go-text'
 import { decodeBytes, encodeText } from '@cluster/unit-file'
 import { decodeBase64 } from './base64.ts'
-import type { CloudConfig, FileEntry } from './fields.ts'
+import type { CloudConfig, WriteFilesEntry } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
 import type { ParsedConfig } from './read-config.ts'
 
@@ -32,7 +32,7 @@ export function decodeFiles(
 }
 
 /** Returns `undefined` if the content does not match its encoding, or needs a `gunzip` that was not given. */
-function decodeContent({ content = '', encoding = '' }: FileEntry, gunzip?: Gunzip): string | undefined {
+function decodeContent({ content = '', encoding = '' }: WriteFilesEntry, gunzip?: Gunzip): string | undefined {
   const parts = encoding.split('+')
   const isPacked = /^gz(ip)?$/.test(parts[0] ?? '')
   const isBase64 = /^b(ase)?64$/.test(parts.at(-1) ?? '')

@@ -55,7 +55,7 @@ export type FindingReporter = Record<
 >
 
 /** Returns a reporter that appends to `findings`. */
-export function reporterFor(findings: CloudConfigFinding[]): FindingReporter {
+export function createFindingReporter(findings: CloudConfigFinding[]): FindingReporter {
   const at =
     (severity: CloudConfigFinding['severity']): FindingReporter['error'] =>
     (kind, line, message, remedy, losesValue) =>

@@ -1,13 +1,13 @@
 /** Generates configuration files and drop-ins from the `coreos` section. docs/rules/cloud-config.md §5.2, §9. */
 import { goQuote } from '@cluster/go-text'
-import { type Addresses, addressNames, addressVariable } from './addresses.ts'
-import { type CloudConfig, documentFields, type ScalarField } from './fields.ts'
+import { type Addresses, addressEnvVariable, addressPlaceholders } from './addresses.ts'
+import { type CloudConfig, cloudConfigSchema, type ScalarFieldSchema } from './fields.ts'
 
 type Coreos = NonNullable<CloudConfig['coreos']>
 
 /** `NAME=value` for each value that is set, in the order of the fields. */
 function variablesOf(
-  fields: { readonly [key: string]: ScalarField },
+  fields: { readonly [key: string]: ScalarFieldSchema },
   section: { readonly [key: string]: string | number | boolean | undefined } = {},
 ): readonly string[] {
   return Object.entries(fields).flatMap(([key, { takes, variable }]) => {
@@ -28,7 +28,7 @@ function renderNumber(value: number): string {
 
 /** The drop-in with `Environment=` lines for each service that the `coreos` section configures. */
 export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string; readonly text: string }[] {
-  const { etcd, etcd2, fleet, locksmith } = documentFields.coreos.fields
+  const { etcd, etcd2, fleet, locksmith } = cloudConfigSchema.coreos.fields
   return [
     { unit: 'etcd.service', variables: variablesOf(etcd.fields, coreos.etcd) },
     { unit: 'etcd2.service', variables: variablesOf(etcd2.fields, coreos.etcd2) },
@@ -43,10 +43,10 @@ export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string
 const environmentLine = (variable: string): string =>
   `Environment="${variable.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"\n`
 
-export const flannelOptions = (coreos: Coreos): string =>
-  variablesOf(documentFields.coreos.fields.flannel.fields, coreos.flannel).join('\n')
+export const renderFlannelOptionsEnv = (coreos: Coreos): string =>
+  variablesOf(cloudConfigSchema.coreos.fields.flannel.fields, coreos.flannel).join('\n')
 
-export const oemRelease = (oem: NonNullable<Coreos['oem']>): string =>
+export const renderOemRelease = (oem: NonNullable<Coreos['oem']>): string =>
   [
     `ID=${oem.id ?? ''}`,
     `VERSION_ID=${oem.version_id ?? ''}`,
@@ -57,7 +57,7 @@ export const oemRelease = (oem: NonNullable<Coreos['oem']>): string =>
   ].join('\n')
 
 /** The text of update.conf with the values of the document in it. */
-export function updateConfiguration(update: NonNullable<Coreos['update']>, before: string): string {
+export function renderUpdateConf(update: NonNullable<Coreos['update']>, before: string): string {
   const left = new Map(
     Object.entries({ GROUP: update.group, REBOOT_STRATEGY: update.reboot_strategy, SERVER: update.server }).filter(
       ([, value]) => value !== undefined,
@@ -74,12 +74,12 @@ export function updateConfiguration(update: NonNullable<Coreos['update']>, befor
 }
 
 /** The text of /etc/environment with the addresses that are known; `undefined` if there is nothing to change. */
-export function environmentFile(addresses: Addresses, before: string): string | undefined {
+export function renderEtcEnvironment(addresses: Addresses, before: string): string | undefined {
   const lines = [...linesOf(before)]
-  const known = addressNames.filter((name) => (addresses[name] ?? '') !== '')
+  const known = addressPlaceholders.filter((name) => (addresses[name] ?? '') !== '')
   if (known.length === 0) return undefined
   for (const name of known) {
-    const variable = `${addressVariable(name)}=`
+    const variable = `${addressEnvVariable(name)}=`
     const at = lines.findIndex((line) => line.startsWith(variable))
     lines.splice(at < 0 ? lines.length : at, 1, `${variable}${addresses[name]}`)
   }

@@ -5,9 +5,9 @@
  * machine. A document with an error has no steps, so that nothing is half-applied.
  * @packageDocumentation
  */
-export { type Addresses, type AddressName, addressNames, addressVariable } from './addresses.ts'
+export { type Addresses, type AddressPlaceholder, addressEnvVariable, addressPlaceholders } from './addresses.ts'
 export type { CloudConfig, UnitCommand } from './fields.ts'
 export type { CloudConfigFinding, FindingKind } from './finding.ts'
-export { type Machine, type Plan, planCloudConfig } from './plan-cloud-config.ts'
-export { describeStep, type Step, type WriteFile } from './step.ts'
+export { type CloudConfigPlan, planCloudConfig, type TargetMachineFacts } from './plan-cloud-config.ts'
+export { describeStep, type ProvisioningStep, type WriteFileStep } from './step.ts'
 export type { UserDataKind } from './user-data.ts'

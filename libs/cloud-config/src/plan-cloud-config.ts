@@ -5,21 +5,27 @@
 
 import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'
-import { type Addresses, addressVariable, substituteAddresses } from './addresses.ts'
+import { type Addresses, addressEnvVariable, substituteAddresses } from './addresses.ts'
 import { checkConfig } from './check-config.ts'
 import type { CloudConfig, UnitEntry } from './fields.ts'
 import { decodeFiles, type Gunzip } from './file-content.ts'
-import { type CloudConfigFinding, type FindingReporter, reporterFor } from './finding.ts'
-import { environmentFile, flannelOptions, oemRelease, serviceDropIns, updateConfiguration } from './generated-files.ts'
+import { type CloudConfigFinding, createFindingReporter, type FindingReporter } from './finding.ts'
+import {
+  renderEtcEnvironment,
+  renderFlannelOptionsEnv,
+  renderOemRelease,
+  renderUpdateConf,
+  serviceDropIns,
+} from './generated-files.ts'
 import { planUnits } from './plan-units.ts'
 import { planUsers } from './plan-users.ts'
 import { readConfig } from './read-config.ts'
-import type { Step, WriteFile } from './step.ts'
+import type { ProvisioningStep, WriteFileStep } from './step.ts'
 import { recognizeUserData, type UserDataKind } from './user-data.ts'
 import { isYamlNull, readYaml } from './yaml-tree.ts'
 
 /** The facts about the target machine that planning needs. */
-export type Machine = {
+export type TargetMachineFacts = {
   /** The values of `$private_ipv4` and the other address variables. */
   readonly addresses?: Addresses | undefined
   readonly hostname?: string | undefined
@@ -35,14 +41,14 @@ export type Machine = {
   readonly gunzip?: Gunzip | undefined
 }
 
-export type Plan = {
+export type CloudConfigPlan = {
   readonly kind: UserDataKind
   /** The parsed document, as far as it could be read. */
   readonly config: CloudConfig
   /** Sorted by line. */
   readonly findings: readonly CloudConfigFinding[]
   /** The steps in execution order. Empty if a finding is an error. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly ProvisioningStep[]
 }
 
 /**
@@ -50,23 +56,23 @@ export type Plan = {
  *
  * @param userData already decompressed: bytes, or text in which U+DC80…U+DCFF stand for bytes that are not UTF-8
  */
-export function planCloudConfig(userData: string | Uint8Array, machine: Machine = {}): Plan {
+export function planCloudConfig(userData: string | Uint8Array, machine: TargetMachineFacts = {}): CloudConfigPlan {
   const { addresses = {} } = machine
   const findings: CloudConfigFinding[] = []
-  const report = reporterFor(findings)
+  const report = createFindingReporter(findings)
   const source = typeof userData === 'string' ? userData : decodeBytes(userData)
   const { text, unknown } = substituteAddresses(source, addresses)
   const kind = recognizeUserData(text)
   reportKind(kind, text, report)
   // Only for cloud-config: in a script, the name may be one of the script's own variables.
   for (const { name, line } of kind === 'cloud-config' ? unknown : []) {
-    const remedy = `set ${addressVariable(name)} in /etc/environment, or write \\$${name} to keep the text`
+    const remedy = `set ${addressEnvVariable(name)} in /etc/environment, or write \\$${name} to keep the text`
     report.error('unknown-address', line, `the address for $${name} is not known`, remedy)
   }
   const config = kind === 'cloud-config' ? readDocument(text, machine, report) : {}
   findings.sort((one, other) => one.line - other.line)
   const isRefused = kind === 'ignition' || findings.some(({ severity }) => severity === 'error')
-  const script: readonly Step[] = kind === 'script' ? [{ kind: 'run-script', text }] : []
+  const script: readonly ProvisioningStep[] = kind === 'script' ? [{ kind: 'run-script', text }] : []
   return { kind, config, findings, steps: isRefused ? [] : [...planSteps(config, machine), ...script] }
 }
 
@@ -81,7 +87,7 @@ function reportKind(kind: UserDataKind, text: string, report: FindingReporter): 
   }
 }
 
-function readDocument(text: string, { gunzip }: Machine, report: FindingReporter): CloudConfig {
+function readDocument(text: string, { gunzip }: TargetMachineFacts, report: FindingReporter): CloudConfig {
   const tree = readYaml(text)
   if (!tree.ok) {
     for (const { kind, line, message, remedy } of tree.error) report.error(kind, line, message, remedy)
@@ -99,7 +105,7 @@ function readDocument(text: string, { gunzip }: Machine, report: FindingReporter
   return decodeFiles(reading, gunzip, report)
 }
 
-function planSteps(config: CloudConfig, machine: Machine): readonly Step[] {
+function planSteps(config: CloudConfig, machine: TargetMachineFacts): readonly ProvisioningStep[] {
   const { hostname, coreos = {} } = config
   const { keyLabel = 'coreos-cloudinit', users = ['root', 'core'] } = machine
   const files = planFiles(config, machine)
@@ -116,24 +122,26 @@ function planSteps(config: CloudConfig, machine: Machine): readonly Step[] {
   ]
 }
 
-function planFiles(config: CloudConfig, machine: Machine): readonly WriteFile[] {
+function planFiles(config: CloudConfig, machine: TargetMachineFacts): readonly WriteFileStep[] {
   const { write_files: wanted = [], coreos = {} } = config
   const written = wanted.map(
-    (file): WriteFile => ({
+    (file): WriteFileStep => ({
       ...generated(cleanGoPath(`/${file.path ?? ''}`).replace(/(.)\/$/, '$1'), file.content ?? ''),
       mode: Number.parseInt(file.permissions ?? '644', 8) & 0o777,
       owner: file.owner,
     }),
   )
-  const options = flannelOptions(coreos)
+  const options = renderFlannelOptionsEnv(coreos)
   const isOwnEnvironment = written.some(({ path }) => path === '/etc/environment')
-  const environment = isOwnEnvironment ? undefined : environmentFile(machine.addresses ?? {}, machine.environment ?? '')
+  const environment = isOwnEnvironment
+    ? undefined
+    : renderEtcEnvironment(machine.addresses ?? {}, machine.environment ?? '')
   return [
     ...written,
-    ...(coreos.oem?.id === undefined ? [] : [generated('/etc/oem-release', oemRelease(coreos.oem))]),
+    ...(coreos.oem?.id === undefined ? [] : [generated('/etc/oem-release', renderOemRelease(coreos.oem))]),
     ...(coreos.update === undefined
       ? []
-      : [generated('/etc/coreos/update.conf', updateConfiguration(coreos.update, machine.updateConfiguration ?? ''))]),
+      : [generated('/etc/coreos/update.conf', renderUpdateConf(coreos.update, machine.updateConfiguration ?? ''))]),
     ...(config.manage_etc_hosts === undefined
       ? []
       : [generated('/etc/hosts', `127.0.0.1 ${config.hostname ?? machine.hostname ?? 'localhost'}\n`)]),
@@ -142,7 +150,7 @@ function planFiles(config: CloudConfig, machine: Machine): readonly WriteFile[] 
   ]
 }
 
-const generated = (path: string, text: string): WriteFile => ({ kind: 'write-file', path, text, mode: 0o644 })
+const generated = (path: string, text: string): WriteFileStep => ({ kind: 'write-file', path, text, mode: 0o644 })
 
 /** Restarts or stops the services that read the `update` settings. */
 function updateUnits(update: NonNullable<CloudConfig['coreos']>['update'] = {}): readonly UnitEntry[] {

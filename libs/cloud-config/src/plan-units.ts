@@ -2,18 +2,18 @@
 import { cleanGoPath } from '@cluster/go-text'
 import { isNetworkUnit } from './check-config.ts'
 import { isUnitCommand, type UnitEntry } from './fields.ts'
-import type { Step, WriteFile } from './step.ts'
+import type { ProvisioningStep, WriteFileStep } from './step.ts'
 
 /**
  * Writes all files first, then reloads once, then runs the commands, because any unit may depend on the others.
  *
  * @param written the document's other files, which are written before these steps
  */
-export function planUnits(units: readonly UnitEntry[], written: readonly WriteFile[]): readonly Step[] {
+export function planUnits(units: readonly UnitEntry[], written: readonly WriteFileStep[]): readonly ProvisioningStep[] {
   const named = units.flatMap((unit) => (unit.name === undefined ? [] : [{ ...unit, name: unit.name }]))
   const masked = new Set(named.filter(({ mask }) => mask === true).map(({ name }) => name))
   const files = named.flatMap((unit) => unitFiles(unit, masked))
-  const commands = named.flatMap(({ name, command = '' }): readonly Step[] =>
+  const commands = named.flatMap(({ name, command = '' }): readonly ProvisioningStep[] =>
     isNetworkUnit(name) || !isUnitCommand(command) ? [] : [{ kind: 'command-unit', command, unit: name }],
   )
   const hasNewFiles = [...written, ...files].some((step) => step.kind === 'write-file' && isUnitFile(step.path))
@@ -32,11 +32,11 @@ const isUnitFile = (path: string): boolean => /^\/(etc|run|lib|usr\/lib)\/system
 
 type NamedUnit = UnitEntry & { readonly name: string }
 
-function unitFiles(unit: NamedUnit, masked: ReadonlySet<string>): readonly Step[] {
+function unitFiles(unit: NamedUnit, masked: ReadonlySet<string>): readonly ProvisioningStep[] {
   const { name, runtime: isRuntime = false } = unit
   const folder = `${isRuntime ? '/run' : '/etc'}/systemd/${isNetworkUnit(name) ? 'network' : 'system'}`
   const path = cleanGoPath(`${folder}/${name}`)
-  const steps: Step[] = []
+  const steps: ProvisioningStep[] = []
   if (unit.content !== undefined) steps.push({ kind: 'write-file', path, text: unit.content, mode: 0o644 })
   for (const { name: file, content } of unit.drop_ins ?? [])
     if (file !== undefined && content !== undefined)

@@ -1,6 +1,6 @@
 /** Plans users, passwords and SSH keys. docs/rules/cloud-config.md §8. */
 import type { CloudConfig, User } from './fields.ts'
-import type { Step } from './step.ts'
+import type { ProvisioningStep } from './step.ts'
 
 /**
  * @param existing the users that the machine already has; only their passwords and keys are changed
@@ -10,7 +10,7 @@ export function planUsers(
   { users = [], ssh_authorized_keys: coreKeys = [] }: CloudConfig,
   existing: Iterable<string>,
   label: string,
-): readonly Step[] {
+): readonly ProvisioningStep[] {
   const known = new Set(existing)
   const steps = users.flatMap((user) => {
     const { name } = user
@@ -47,10 +47,10 @@ function addArguments(user: User, name: string): readonly string[] {
   ]
 }
 
-const keySteps = (user: string, label: string, keys: readonly string[] = []): readonly Step[] =>
+const keySteps = (user: string, label: string, keys: readonly string[] = []): readonly ProvisioningStep[] =>
   keys.length === 0 ? [] : [{ kind: 'authorize-keys', user, label, keys: keys.map((key) => key.trim()) }]
 
-function importSteps(user: User, name: string, label: string): readonly Step[] {
+function importSteps(user: User, name: string, label: string): readonly ProvisioningStep[] {
   const { coreos_ssh_import_github: account, coreos_ssh_import_github_users: accounts = [] } = user
   const url = user.coreos_ssh_import_url
   const fromGitHub = [account ?? '', ...accounts]

@@ -5,7 +5,7 @@
 
 import { goQuote } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
-import { type CloudConfig, documentFields, type Field, type Fields } from './fields.ts'
+import { type CloudConfig, cloudConfigSchema, type FieldSchema, type SectionSchema } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
 import { isYamlNull, type YamlEntry, type YamlMap, type YamlNode, type YamlScalar } from './yaml-tree.ts'
 
@@ -13,7 +13,7 @@ type Value = string | number | boolean | readonly string[] | Section | readonly 
 type Section = { [key: string]: Value }
 
 /** Looks up the positions of sections and their fields. */
-export type Places = {
+export type SourcePositions = {
   /** The line of a field. Without a key, or if the field is not set, the line of the section. */
   readonly lineOf: (section: object, key?: string) => number
   /** The line on which the text of a field starts, if that is a literal block scalar. */
@@ -22,7 +22,7 @@ export type Places = {
 
 type Place = Pick<YamlScalar, 'line' | 'textLine'>
 
-export type ParsedConfig = { readonly config: CloudConfig; readonly places: Places }
+export type ParsedConfig = { readonly config: CloudConfig; readonly places: SourcePositions }
 
 /** Limits the expansion of YAML aliases, which can grow exponentially. */
 const valuesMax = 200_000
@@ -31,12 +31,12 @@ const valuesMax = 200_000
 export function readConfig(root: YamlMap, report: FindingReporter): ParsedConfig {
   const reader = new Reader(report)
   const config: Section = {}
-  reader.readSection(documentFields, root, config)
+  reader.readSection(cloudConfigSchema, root, config)
   // The cast is safe: the value was built from the same schema that `CloudConfig` is derived from.
   return { config: config as CloudConfig, places: reader }
 }
 
-class Reader implements Places {
+class Reader implements SourcePositions {
   readonly #report: FindingReporter
   readonly #places = new Map<object, { readonly line: number; readonly fields: Map<string, Place> }>()
   #valuesLeft = valuesMax
@@ -50,7 +50,7 @@ class Reader implements Places {
 
   readonly textLineOf = (section: object, key: string) => this.#places.get(section)?.fields.get(key)?.textLine
 
-  readSection(fields: Fields, map: YamlMap, into: Section): void {
+  readSection(fields: SectionSchema, map: YamlMap, into: Section): void {
     const places = this.#places.get(into)?.fields ?? new Map<string, Place>()
     this.#places.set(into, { line: map.line, fields: places })
     for (const { key, line, value, isMerged } of map.entries) {
@@ -74,7 +74,7 @@ class Reader implements Places {
   }
 
   /** Sets a field. A value of the wrong type leaves it unchanged; null clears it. */
-  #readField(name: string, field: Field, node: YamlNode, line: number, into: Section): void {
+  #readField(name: string, field: FieldSchema, node: YamlNode, line: number, into: Section): void {
     const isNull = isYamlNull(node)
     if (isNull) delete into[name]
     const held = into[name]
@@ -98,7 +98,7 @@ class Reader implements Places {
   }
 
   /** Reads a list item. Null becomes an empty item; an item of the wrong type is skipped. */
-  #readItem(name: string, field: Field, item: YamlNode): readonly (string | Section)[] {
+  #readItem(name: string, field: FieldSchema, item: YamlNode): readonly (string | Section)[] {
     if (this.#isExhausted(item.line)) return []
     if (field.takes === 'sections' && item.kind === 'map') {
       const section: Section = {}
@@ -130,24 +130,25 @@ class Reader implements Places {
     this.#report.warning('wrong-type', line, `incorrect type for ${goQuote(name)} (want ${type})`, remedy, losesValue)
   }
 
-  #reportTwice(name: string, { takes }: Field, before: number, line: number): void {
+  #reportTwice(name: string, { takes }: FieldSchema, before: number, line: number): void {
     const isJoined = takes === 'texts' || takes === 'sections' || takes === 'section'
     const outcome = isJoined ? 'both are joined' : 'the last one counts'
     const message = `${goQuote(name)} is already on line ${before}: ${outcome}`
     this.#report.warning('duplicate-key', line, message, 'write the key once', !isJoined)
   }
 
-  #reportUnknown(name: string, fields: Fields, value: YamlNode, line: number): void {
+  #reportUnknown(name: string, fields: SectionSchema, value: YamlNode, line: number): void {
     this.#report.warning('unknown-key', line, `unrecognized key ${goQuote(name)}`, remedyFor(name, fields))
-    if (name === 'write_files' && fields === documentFields.coreos.fields && !isYamlNull(value)) {
+    if (name === 'write_files' && fields === cloudConfigSchema.coreos.fields && !isYamlNull(value)) {
       this.#report.info('misplaced-key', line, "write_files doesn't belong under coreos", 'move it to the top level')
     }
   }
 }
 
-function remedyFor(name: string, fields: Fields): string {
-  if (fields === documentFields && Object.hasOwn(documentFields.coreos.fields, name)) return 'move it under coreos:'
-  if (fields !== documentFields && Object.hasOwn(documentFields, name)) return 'move it to the top level'
+function remedyFor(name: string, fields: SectionSchema): string {
+  if (fields === cloudConfigSchema && Object.hasOwn(cloudConfigSchema.coreos.fields, name))
+    return 'move it under coreos:'
+  if (fields !== cloudConfigSchema && Object.hasOwn(cloudConfigSchema, name)) return 'move it to the top level'
   const near = nearestWord(name, Object.keys(fields))
   return near === undefined ? 'remove it: it has no effect' : `write ${near}`
 }
@@ -161,10 +162,10 @@ const expectations = {
   texts: ['[]string', 'write a list, each text on a line of its own behind “- ”'],
   section: ['struct', 'write keys below it, indented'],
   sections: ['[]struct', 'write a list, each item behind “- ”'],
-} as const satisfies { readonly [takes in Field['takes']]: readonly [string, string] }
+} as const satisfies { readonly [takes in FieldSchema['takes']]: readonly [string, string] }
 
 /** Suggests the same value in the expected shape: a string for a list, or a list for a string. */
-function spelling({ takes }: Field, node: YamlNode): string | undefined {
+function spelling({ takes }: FieldSchema, node: YamlNode): string | undefined {
   if (takes === 'texts' && node.kind === 'scalar' && node.text !== '' && node.text.length < 60)
     return `write a list: [${node.text.split(/\s*,\s*/).join(', ')}]`
   if (takes !== 'text' || node.kind === 'scalar') return undefined
@@ -181,7 +182,7 @@ const partOf = ({ key, value }: YamlEntry): string | undefined =>
   textOf(value) === undefined ? undefined : `${key}=${textOf(value)}`
 
 /** Converts a scalar to the field's type; `undefined` if it does not fit. */
-function scalarFor(takes: Field['takes'], { text, value }: YamlScalar): Value | undefined {
+function scalarFor(takes: FieldSchema['takes'], { text, value }: YamlScalar): Value | undefined {
   if (value.type === 'null') return undefined
   if (takes === 'text') return text
   if (takes === 'boolean') return value.type === 'boolean' ? value.value : undefined
@@ -191,7 +192,7 @@ function scalarFor(takes: Field['takes'], { text, value }: YamlScalar): Value | 
 }
 
 /** A fraction in an integer field is truncated, and reported as a wrong type. */
-const suits = (takes: Field['takes'], node: YamlNode): boolean =>
+const suits = (takes: FieldSchema['takes'], node: YamlNode): boolean =>
   takes !== 'integer' || (node.kind === 'scalar' && node.value.type === 'integer')
 
 const isSection = (value: Value | undefined): value is Section => typeof value === 'object' && !Array.isArray(value)

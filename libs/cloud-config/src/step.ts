@@ -1,7 +1,7 @@
 /** One action on the machine. Steps are executed in order. */
 import type { UnitCommand } from './fields.ts'
 
-export type Step =
+export type ProvisioningStep =
   | { readonly kind: 'set-hostname'; readonly hostname: string }
   /** Runs `useradd` with these arguments. The password is set by a separate step. */
   | { readonly kind: 'add-user'; readonly user: string; readonly arguments: readonly string[] }
@@ -10,7 +10,7 @@ export type Step =
   | { readonly kind: 'authorize-keys'; readonly user: string; readonly label: string; readonly keys: readonly string[] }
   /** Like `authorize-keys`, with keys fetched from a URL that returns a JSON list of `{"key": …}`. */
   | { readonly kind: 'import-keys'; readonly user: string; readonly label: string; readonly url: string }
-  | WriteFile
+  | WriteFileStep
   /** Replaces the path by a symlink to /dev/null. */
   | { readonly kind: 'mask-unit'; readonly unit: string; readonly path: string }
   /** The path is removed if it is an empty file or leads to /dev/null. */
@@ -22,7 +22,7 @@ export type Step =
   /** Runs user-data that is a script, with bash. */
   | { readonly kind: 'run-script'; readonly text: string }
 
-export type WriteFile = {
+export type WriteFileStep = {
   readonly kind: 'write-file'
   readonly path: string
   /** U+DC80…U+DCFF stand for bytes that are not UTF-8: `encodeText` of @cluster/unit-file makes bytes of it. */
@@ -33,7 +33,7 @@ export type WriteFile = {
 }
 
 /** Describes a step in one line, without secrets. */
-export function describeStep(step: Step): string {
+export function describeStep(step: ProvisioningStep): string {
   switch (step.kind) {
     case 'set-hostname':
       return `set the host name to ${step.hostname}`

@@ -5,7 +5,7 @@
 
 import { readFile } from 'node:fs/promises'
 import {
-  describeSource,
+  describeFlagSource,
   type Flag,
   type FlagSetting,
   type FlagSource,
@@ -74,7 +74,7 @@ export async function readConfig<Options extends Flags>(
   for (const [key, optionName] of keys) {
     const [option, found] = [options[optionName], choose(key)]
     if (option === undefined || found === undefined) continue
-    const place = describeSource(found.source)
+    const place = describeFlagSource(found.source)
     const { source, text = option.isSwitch ? 'true' : undefined } = found
     if (text === undefined) {
       problems.push(`${place}: ${key} needs a value`)

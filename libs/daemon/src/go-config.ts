@@ -10,17 +10,17 @@ import {
   type FlagSetting,
   type FlagSource,
   type Flags,
+  flagEnvVariableName,
   flagName,
   goSyntax,
   type ParsedFlags,
   scanArguments,
-  variableName,
   withDefaults,
 } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
 import type { ConfigInput } from './config-declaration.ts'
-import { withoutCredentials } from './printable.ts'
+import { redactUrlCredentials } from './printable.ts'
 
 export type GoConfigDeclaration<Options extends Flags> = {
   readonly options: Options
@@ -117,22 +117,22 @@ export function readGoConfig<Options extends Flags>(
     else given.set(found.name, { value: accumulateFlag(option, given.get(found.name)?.value, value.value), source })
   }
 
-  const ignoredVariables = new Set([...ignored.keys()].map((flag) => variableName(environmentPrefix, flag)))
+  const ignoredVariables = new Set([...ignored.keys()].map((flag) => flagEnvVariableName(environmentPrefix, flag)))
   for (const [variable, text] of Object.entries(environment).sort(([one], [other]) => (one < other ? -1 : 1))) {
     if (!variable.startsWith(environmentPrefix) || text === undefined || text === '') continue
     const flag = variable.slice(environmentPrefix.length).toLowerCase().replaceAll('_', '-')
     const found = known.get(flag)
     // Hide the value of an unknown variable whose name suggests a secret, because these notices are logged.
     const shown =
-      found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : withoutCredentials(text)
+      found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : redactUrlCredentials(text)
     const remark = (kind: Exclude<GoConfigNotice['kind'], 'ignored-flag'>, suggestion?: string): void =>
       void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
-      else if (ignoredVariables.has(variableName(environmentPrefix, flag))) remark('ignored-variable')
+      else if (ignoredVariables.has(flagEnvVariableName(environmentPrefix, flag))) remark('ignored-variable')
       else {
         const suggestion = nearestWord(flag, known.keys())
-        remark('unknown-variable', suggestion && variableName(environmentPrefix, suggestion))
+        remark('unknown-variable', suggestion && flagEnvVariableName(environmentPrefix, suggestion))
       }
     } else if (given.has(found.name)) remark('shadowed-variable')
     else {

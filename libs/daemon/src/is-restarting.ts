@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 
 /** Whether systemd is restarting this process's service. False if systemctl fails or does not answer in time. */
-export async function isRestarting(): Promise<boolean> {
+export async function isSystemdRestartingService(): Promise<boolean> {
   try {
     const [, unit] = /\/([^/\n]+\.service)$/m.exec(await readFile('/proc/self/cgroup', 'utf8')) ?? []
     if (unit === undefined) return false

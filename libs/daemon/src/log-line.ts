@@ -1,5 +1,5 @@
 /** Building blocks shared by all text log formats: a one-line message, and fields as `key=value`. */
-import { type LogFields, visibleControls } from '@cluster/prelude'
+import { escapeControlCharacters, type LogFields } from '@cluster/prelude'
 import { roundForLog } from './printable.ts'
 
 /**
@@ -15,8 +15,10 @@ export const renderLogFields = (fields: LogFields): string =>
 function renderValue(value: unknown): string {
   if (typeof value === 'string' && /^[^\s"=\\\p{Cc}\p{Bidi_Control}]+$/u.test(value)) return value
   // JSON leaves some control characters as they are
-  return visibleControls(JSON.stringify(typeof value === 'number' ? roundForLog(value) : value) ?? String(value))
+  return escapeControlCharacters(
+    JSON.stringify(typeof value === 'number' ? roundForLog(value) : value) ?? String(value),
+  )
 }
 
 /** Replaces newlines and other control characters with a space, so that a message cannot forge a second log line. */
-export const oneLine = (message: string): string => message.replaceAll(/[\p{Cc}\u2028\u2029]+/gu, ' ')
+export const toSingleLine = (message: string): string => message.replaceAll(/[\p{Cc}\u2028\u2029]+/gu, ' ')

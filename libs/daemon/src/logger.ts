@@ -1,7 +1,7 @@
 /** Implements the Logger port on stderr: JSON through pino, or text lines for a terminal or the journal. */
 import type { LogFields, Logger } from '@cluster/prelude'
-import { oneLine, renderLogFields } from './log-line.ts'
-import { printableFields } from './printable.ts'
+import { renderLogFields, toSingleLine } from './log-line.ts'
+import { toJsonSafeLogFields } from './printable.ts'
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const
 export type LogLevel = (typeof logLevels)[number]
@@ -35,7 +35,7 @@ export async function createLogger(options: LoggerOptions): Promise<LeveledLogge
   const at =
     (label: LogLevel): Logger['info'] =>
     (message, fields = {}) => {
-      if (logLevels.indexOf(label) >= lowest) emit(label, message, printableFields(fields))
+      if (logLevels.indexOf(label) >= lowest) emit(label, message, toJsonSafeLogFields(fields))
     }
   const setLevel = (next: LogLevel): void => {
     lowest = logLevels.indexOf(next)
@@ -58,5 +58,5 @@ const lineEmitter =
   (format: LogFormat, write: (line: string) => void): Emitter =>
   (level, message, fields) => {
     const prefix = format === 'journal' ? `<${syslogPriority[level]}>` : ''
-    write(`${prefix}${level.toUpperCase().padEnd(5)} ${oneLine(message)}${renderLogFields(fields)}\n`)
+    write(`${prefix}${level.toUpperCase().padEnd(5)} ${toSingleLine(message)}${renderLogFields(fields)}\n`)
   }

@@ -1,13 +1,13 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { createVirtualClock } from '../test/virtual-clock.ts'
-import { createNotifier } from './notify.ts'
+import { createSystemdNotifier } from './notify.ts'
 
 function notifier(environment: Readonly<Record<string, string>>, fails = false) {
   const sent: string[][] = []
   const warnings: string[] = []
   const clock = createVirtualClock()
-  const notify = createNotifier({
+  const notify = createSystemdNotifier({
     environment,
     pid: 42,
     clock,

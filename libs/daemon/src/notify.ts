@@ -8,7 +8,7 @@
 import { spawn } from 'node:child_process'
 import type { Clock, Logger } from '@cluster/prelude'
 
-export type Notifier = {
+export type SystemdNotifier = {
   /** Sends READY=1: start-up is complete, and units ordered after this one may start. */
   readonly ready: (status?: string) => Promise<void>
   /** One line for `systemctl status`. */
@@ -18,7 +18,7 @@ export type Notifier = {
   readonly keepAlive: (signal: AbortSignal) => Promise<void>
 }
 
-export type NotifierOptions = {
+export type SystemdNotifierOptions = {
   /** Where NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID are read. */
   readonly environment: Readonly<Record<string, string | undefined>>
   /** This process's ID, compared with WATCHDOG_PID. */
@@ -30,7 +30,13 @@ export type NotifierOptions = {
 }
 
 /** Creates a notifier, which does nothing without NOTIFY_SOCKET. A failure to send is logged once and is not fatal. */
-export function createNotifier({ environment, pid, clock, log, send = systemdNotify }: NotifierOptions): Notifier {
+export function createSystemdNotifier({
+  environment,
+  pid,
+  clock,
+  log,
+  send = systemdNotify,
+}: SystemdNotifierOptions): SystemdNotifier {
   const isAsked = (environment['NOTIFY_SOCKET'] ?? '') !== ''
   const watchdogMs = isAsked ? watchdogOf(environment, pid) : undefined
   let hasWarned = false
@@ -63,7 +69,7 @@ export function createNotifier({ environment, pid, clock, log, send = systemdNot
 /** Control characters are replaced, because a newline would start another assignment. */
 const statusOf = (status: string): string => `STATUS=${status.replaceAll(/\p{Cc}+/gu, ' ')}`
 
-function watchdogOf(environment: NotifierOptions['environment'], pid: number): number | undefined {
+function watchdogOf(environment: SystemdNotifierOptions['environment'], pid: number): number | undefined {
   const microseconds = Number(environment['WATCHDOG_USEC'] ?? Number.NaN)
   const meantFor = environment['WATCHDOG_PID']
   if (!Number.isFinite(microseconds) || microseconds <= 0) return undefined

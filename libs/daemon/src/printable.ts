@@ -13,7 +13,8 @@ const sensitiveName = /(?:password|passphrase|passwd|secret|token|authorization|
 /**
  * Converts log fields to JSON-safe values. Never throws: an unprintable value becomes a marker such as `[circular]`.
  */
-export const printableFields = (fields: LogFields): LogFields => printableRecord(Object.entries(fields), 0, new Set())
+export const toJsonSafeLogFields = (fields: LogFields): LogFields =>
+  printableRecord(Object.entries(fields), 0, new Set())
 
 function printable(value: unknown, depth: number, above: ReadonlySet<object>): unknown {
   switch (typeof value) {
@@ -82,10 +83,10 @@ function printableError(error: Error, depth: number, above: ReadonlySet<object>)
 }
 
 /** Hides the user and password of every URL in the text. */
-export const withoutCredentials = (text: string): string =>
+export const redactUrlCredentials = (text: string): string =>
   text.replaceAll(/(\b[a-z][a-z0-9+.-]*:\/\/)[^\s/@]+@/gi, `$1${hidden}@`)
 
 function printableText(text: string): string {
-  const safe = withoutCredentials(text)
+  const safe = redactUrlCredentials(text)
   return safe.length > textLengthMax ? `${safe.slice(0, textLengthMax)}… [${safe.length} characters]` : safe
 }

@@ -21,7 +21,7 @@ export type ProcessHost = {
 }
 
 /** The `ProcessHost` that uses the signals, stderr and exit code of the real Node process. */
-export const nodeHost: ProcessHost = {
+export const nodeProcessHost: ProcessHost = {
   listen: ({ terminate, reload, uncaught }) => {
     // Every request in flight listens to the one stop signal, and there are hundreds when the store is slow. Node's
     // default limit of ten would warn of a leak; a real leak still exceeds this limit.

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { defaultInterface } from './public-ip.ts'
+import { parseDefaultRouteInterface } from './public-ip.ts'
 
 const head = 'Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n'
 const route = (name: string, destination: string, flags: string, metric: number): string =>
@@ -15,4 +15,4 @@ it.each([
     'b',
   ],
   ['one that is up', head + route('a', '00000000', '0002', 1) + route('b', '00000000', '0003', 9), 'b'],
-])('of %s', (_what, text, name) => expect(defaultInterface(text)).toBe(name))
+])('of %s', (_what, text, name) => expect(parseDefaultRouteInterface(text)).toBe(name))

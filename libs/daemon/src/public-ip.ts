@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os'
 /** First IPv4 address, neither loopback nor link-local, of the default route's interface; `''` when there is none. */
 export async function findPublicIp(): Promise<string> {
   const routes = await readFile('/proc/net/route', 'utf8').catch(() => '')
-  const name = defaultInterface(routes)
+  const name = parseDefaultRouteInterface(routes)
   const addresses = name === undefined ? [] : (networkInterfaces()[name] ?? [])
   const usable = addresses.find(
     ({ family, address, internal }) => family === 'IPv4' && !internal && !address.startsWith('169.254.'),
@@ -17,7 +17,7 @@ export async function findPublicIp(): Promise<string> {
 }
 
 /** Interface of the default route with the smallest metric, from the text of /proc/net/route. */
-export function defaultInterface(routes: string): string | undefined {
+export function parseDefaultRouteInterface(routes: string): string | undefined {
   const candidates = routes
     .split('\n')
     .slice(1)

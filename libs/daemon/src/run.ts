@@ -5,8 +5,8 @@
 import { type Clock, describeError, InvariantError, isClusterError, type Logger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { DaemonError } from './errors.ts'
-import { withoutCredentials } from './printable.ts'
-import { nodeHost, type ProcessHost } from './process-host.ts'
+import { redactUrlCredentials } from './printable.ts'
+import { nodeProcessHost, type ProcessHost } from './process-host.ts'
 
 export type DaemonContext = {
   /** Fires on SIGTERM, SIGINT or a closed terminal. `main` should then finish essential work and return. */
@@ -38,7 +38,7 @@ export type DaemonOptions = {
 }
 
 /** The exit code for an error that ends a daemon: 2 for a usage error, otherwise 1. */
-export const exitCodeOf = (error: unknown): number => (isClusterError(error, 'daemon/usage') ? 2 : 1)
+export const exitCodeForError = (error: unknown): number => (isClusterError(error, 'daemon/usage') ? 2 : 1)
 
 /** Runs `main` to its end and sets the exit code of the process. Never rejects. */
 export async function runDaemon({
@@ -47,7 +47,7 @@ export async function runDaemon({
   log,
   shutdownTimeoutMs = 30_000,
   clock = systemClock,
-  host = nodeHost,
+  host = nodeProcessHost,
   stoppingMessage = 'stopping',
 }: DaemonOptions): Promise<void> {
   const stop = new AbortController()
@@ -70,7 +70,7 @@ export async function runDaemon({
     })
   }
 
-  const print = (text: string): void => host.printError(`${withoutCredentials(text)}\n`)
+  const print = (text: string): void => host.printError(`${redactUrlCredentials(text)}\n`)
   const report = (error: unknown): void => {
     for (const line of describeError(error).flatMap((one) => one.split('\n'))) print(`${name}: ${line}`)
     // An unexpected error is a bug, so print its stack.
@@ -119,7 +119,7 @@ export async function runDaemon({
   } catch (error) {
     if (error instanceof InvariantError || !isAbortBy(error, stop.signal)) {
       report(error)
-      code = exitCodeOf(error)
+      code = exitCodeForError(error)
     }
   }
   end('the end of main')

@@ -3,5 +3,5 @@
  * @packageDocumentation
  */
 
-export { isRestarting } from './is-restarting.ts'
+export { isSystemdRestartingService } from './is-restarting.ts'
 export { findPublicIp } from './public-ip.ts'

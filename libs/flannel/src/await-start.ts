@@ -7,12 +7,12 @@ import type { ExternalInterface } from './external.ts'
 import type { NetworkContext } from './membership.ts'
 
 /** A parsed network configuration, or the reason why it is unusable. */
-export type ConfigResult =
+export type NetworkConfigResult =
   | { readonly kind: 'config'; readonly config: NetworkConfig; readonly warnings: readonly string[] }
   | { readonly kind: 'problem'; readonly problem: string }
 
 /** Parses the value of the `config` key. A configuration that enables IPv6 is reported as a problem. */
-export function parseStoredConfig(text: string | undefined): ConfigResult {
+export function parseStoredConfig(text: string | undefined): NetworkConfigResult {
   if (text === undefined) return { kind: 'problem', problem: 'the key does not exist' }
   const parsed = parseNetworkConfig(text)
   if (!parsed.ok) return { kind: 'problem', problem: `${parsed.error.message} (${parsed.error.hint})` }
@@ -24,7 +24,10 @@ export function parseStoredConfig(text: string | undefined): ConfigResult {
 }
 
 /** Waits without a timeout for a usable configuration; `undefined` on abort. Each problem is logged once. */
-export async function awaitConfig(context: NetworkContext, signal: AbortSignal): Promise<NetworkConfig | undefined> {
+export async function awaitNetworkConfig(
+  context: NetworkContext,
+  signal: AbortSignal,
+): Promise<NetworkConfig | undefined> {
   const { view, keyspace, events } = context
   let told: string | undefined
   while (!signal.aborted) {

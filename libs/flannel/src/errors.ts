@@ -37,9 +37,9 @@ export class FlannelError extends ClusterError<FlannelErrorCode> {
 }
 
 /** Why the overlay cannot work on this machine, and the remedy. */
-export type Problem = { readonly message: string; readonly hint: string }
+export type ProblemWithHint = { readonly message: string; readonly hint: string }
 
 /** Throws the problem, if there is one. */
-export function throwIfProblem(code: FlannelErrorCode, problem: Problem | undefined): void {
+export function throwIfProblem(code: FlannelErrorCode, problem: ProblemWithHint | undefined): void {
   if (problem !== undefined) throw new FlannelError(code, problem.message, { hint: problem.hint })
 }

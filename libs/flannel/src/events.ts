@@ -1,6 +1,6 @@
 /** Log lines and metrics of the service: one function per event. */
 
-import { createStoreLog } from '@cluster/kv'
+import { createStoreOutageLog } from '@cluster/kv'
 import type { UdpTunnelCounters } from '@cluster/linux-net/state'
 import {
   type Clock,
@@ -15,7 +15,7 @@ import {
 import type { ExternalInterface } from './external.ts'
 
 /** Replacements for the text of some log lines, for a program that must keep the original flanneld's wording. */
-export type FlannelMessages = {
+export type LogMessageOverrides = {
   readonly [Event in 'configFound' | 'leaseAcquired' | 'leaseRenews' | 'subnetFileWritten' | 'ready' | 'stopped']?: (
     fields: LogFields,
   ) => string
@@ -44,7 +44,7 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
     limiter.add(kind, (all) => log[level](message, all), fields, changesLoggedMax)
     limiter.flush()
   }
-  const store = createStoreLog(log, clock, 'routes stay as they are')
+  const store = createStoreOutageLog(log, clock, 'routes stay as they are')
   const labels = { network }
   const metrics = createMetrics(meter)
   return {
@@ -136,7 +136,7 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
   }
 }
 
-type Wording = { readonly storeApi?: () => 'v2' | 'v3'; readonly messages?: FlannelMessages | undefined }
+type Wording = { readonly storeApi?: () => 'v2' | 'v3'; readonly messages?: LogMessageOverrides | undefined }
 
 /** The events of this machine's interfaces, routes, filter rules and files. They need no rate limit. */
 function createKernelEvents(log: Logger, metrics: ReturnType<typeof createMetrics>, labels: Labels) {

@@ -19,4 +19,4 @@ export type ExternalInterface = {
  * Finds the external interface. Called repeatedly at the start until it succeeds, and whenever the interface changes.
  * @throws ClusterError if there is none
  */
-export type FindExternal = (signal: AbortSignal) => Promise<ExternalInterface>
+export type ExternalInterfaceFinder = (signal: AbortSignal) => Promise<ExternalInterface>

@@ -7,18 +7,18 @@ import { defaultNetworkPrefix } from '@cluster/subnet'
 import { parseStoredConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
 import { createFlannelEvents } from './events.ts'
-import { checkPeerAndDrops } from './inspect/check.ts'
-import { type Overlay, planOf } from './inspect/overlay.ts'
-import { serviceStatusOf } from './inspect/service-status.ts'
+import { checkPeerAndPacketDrops } from './inspect/check.ts'
+import { type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
+import { buildFlannelStatus } from './inspect/service-status.ts'
 import type { FlannelPhase } from './inspect/status.ts'
 import { type JoinResult, joinNetwork } from './join-network.ts'
 import { createLeaseService, type LeaseService, runLeaseService } from './lease-service.ts'
 import { acquireLease } from './leases/acquire-lease.ts'
 import { createKeyspace } from './leases/keyspace.ts'
-import { createNetworkView } from './leases/network-view.ts'
+import { createNetworkWatchCache } from './leases/network-view.ts'
 import { Listeners } from './listeners.ts'
-import { leaseAttributesOf } from './membership.ts'
-import { type Flannel, type FlannelEnd, type FlannelOptions, withDefaultPorts } from './options.ts'
+import { buildLeaseAttributes } from './membership.ts'
+import { type Flannel, type FlannelExitReason, type FlannelOptions, withDefaultDependencies } from './options.ts'
 import { withDefaults } from './settings.ts'
 
 /**
@@ -26,12 +26,12 @@ import { withDefaults } from './settings.ts'
  * @throws FlannelError `flannel/bad-option`; KvError `kv/invalid-key` for an invalid prefix or name
  */
 export function createFlannel(given: FlannelOptions): Flannel {
-  const options = withDefaultPorts(given)
+  const options = withDefaultDependencies(given)
   const { kernel, clock, log, meter, name } = options
   const settings = withDefaults(options.config)
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, name)
   const events = createFlannelEvents(log, meter, name ?? '', clock, options)
-  const view = createNetworkView({ ...options, keyspace, events })
+  const view = createNetworkWatchCache({ ...options, keyspace, events })
   const readyOrStopped = new Listeners()
   let phase: FlannelPhase = 'starting'
   let service: LeaseService | undefined
@@ -44,14 +44,14 @@ export function createFlannel(given: FlannelOptions): Flannel {
   }
 
   /** Joins the network, acquires a lease and runs the service. With `onLeaseTaken: 'reallocate'`, it acquires another. */
-  async function serve(signal: AbortSignal): Promise<FlannelEnd> {
+  async function serve(signal: AbortSignal): Promise<FlannelExitReason> {
     joined = await joinNetwork({ ...options, settings, keyspace, view, events }, setPhase, signal)
     if (joined === undefined) return 'stopped'
     const { membership } = joined
     let { external, previous } = joined
     while (!signal.aborted) {
       phase = 'acquiring'
-      const attributes = leaseAttributesOf(membership, external)
+      const attributes = buildLeaseAttributes(membership, external)
       const applicant = { config: membership.config, publicIp: attributes.publicIp, previous }
       const deadlineMs = settings.acquireDeadlineMs
       const lease = await acquireLease({ ...membership, applicant, attributes, deadlineMs }, signal)
@@ -84,7 +84,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
     isConfigStale = isStale
   }
 
-  async function look(signal: AbortSignal | undefined): Promise<Overlay> {
+  async function look(signal: AbortSignal | undefined): Promise<OverlaySnapshot> {
     const current = service
     if (current === undefined) {
       throw new FlannelError('flannel/not-running', `there is no lease yet: ${phase}`, {
@@ -130,8 +130,8 @@ export function createFlannel(given: FlannelOptions): Flannel {
       if (!wasReady && phase !== 'stopped') await readyOrStopped.next(signal)
       return wasReady
     },
-    status: () => serviceStatusOf({ phase, name, view, service, joined, isConfigStale, nowMs: clock.monotonicMs() }),
-    plan: async (signal) => planOf(await look(signal)),
-    check: async (peer, signal) => checkPeerAndDrops(await look(signal), peer, kernel, signal),
+    status: () => buildFlannelStatus({ phase, name, view, service, joined, isConfigStale, nowMs: clock.monotonicMs() }),
+    plan: async (signal) => planKernelChanges(await look(signal)),
+    check: async (peer, signal) => checkPeerAndPacketDrops(await look(signal), peer, kernel, signal),
   }
 }

@@ -4,21 +4,21 @@
  * @packageDocumentation
  */
 export { FlannelError, type FlannelErrorCode } from './errors.ts'
-export type { FlannelMessages } from './events.ts'
-export type { ExternalInterface, FindExternal } from './external.ts'
+export type { LogMessageOverrides } from './events.ts'
+export type { ExternalInterface, ExternalInterfaceFinder } from './external.ts'
 export { createFlannel } from './flannel.ts'
-export type { CheckReport, Hop } from './inspect/check.ts'
+export type { PathCheckStep, PeerCheckReport } from './inspect/check.ts'
 
 export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
-export type { Flannel, FlannelConfig, FlannelEnd, FlannelOptions } from './options.ts'
+export type { Flannel, FlannelConfig, FlannelExitReason, FlannelOptions } from './options.ts'
 export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 // For command lines that inspect the overlay without a running service, and for multi-network mode.
 
-export { checkPeer, checkPeerAndDrops } from './inspect/check.ts'
+export { checkPeer, checkPeerAndPacketDrops } from './inspect/check.ts'
 export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'
-export { type Overlay, type Plan, planOf } from './inspect/overlay.ts'
-export { planStart } from './inspect/plan-start.ts'
+export { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
+export { planDaemonStart } from './inspect/plan-start.ts'
 export type { ReadOverlayOptions } from './inspect/read-network.ts'
 export { readOverlay } from './inspect/read-overlay.ts'
 export { readStatus } from './inspect/read-status.ts'

@@ -5,20 +5,30 @@
 
 import { adoptedRoutes, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type Subnet } from '@cluster/subnet'
-import { awaitConfig, awaitExternalInterface } from './await-start.ts'
+import { awaitExternalInterface, awaitNetworkConfig } from './await-start.ts'
 import { createBackend } from './backends/create-backend.ts'
 import { throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
 import type { FlannelPhase } from './inspect/status.ts'
-import { prepareDevice } from './kernel/prepare-device.ts'
-import { unblockStoreRoutes } from './kernel/unblock-store-routes.ts'
-import { deviceAliasOf } from './leases/keyspace.ts'
-import { type Membership, type NetworkContext, ownershipOf, staleDevicesIn } from './membership.ts'
+import { prepareVxlanDevice } from './kernel/prepare-device.ts'
+import { removeRoutesBlockingEtcd } from './kernel/unblock-store-routes.ts'
+import { networkDeviceAlias } from './leases/keyspace.ts'
+import {
+  findStaleVxlanDevices,
+  type JoinedNetworkContext,
+  kernelObjectOwnership,
+  type NetworkContext,
+} from './membership.ts'
 import { findNetworkOverlap } from './peers/evaluate-lease.ts'
-import { formerNetworksOf, type PreviousRun, readPreviousRun, shouldAdoptRoutes } from './previous-run.ts'
+import {
+  type PreviousSubnetEnv,
+  previousNetworkCidrs,
+  readPreviousSubnetEnv,
+  shouldAdoptRoutes,
+} from './previous-run.ts'
 
 export type JoinResult = {
-  readonly membership: Membership
+  readonly membership: JoinedNetworkContext
   readonly external: ExternalInterface
   /** The subnet of the last run. */
   readonly previous: Subnet | undefined
@@ -52,13 +62,15 @@ export async function joinNetwork(
   looking.catch(() => undefined)
   kernel.filter.mode(signal).catch(() => undefined)
   const lookingForExternal = awaitExternalInterface(context, signal)
-  const readingPrevious = readPreviousRun(context.subnetFile, signal).catch((error: unknown): PreviousRun => {
-    if (!signal.aborted) events.subnetFileUnreadable(error)
-    return {}
-  })
-  void unblockStoreRoutes(context, signal)
+  const readingPrevious = readPreviousSubnetEnv(context.subnetFile, signal).catch(
+    (error: unknown): PreviousSubnetEnv => {
+      if (!signal.aborted) events.subnetFileUnreadable(error)
+      return {}
+    },
+  )
+  void removeRoutesBlockingEtcd(context, signal)
   // A missing external interface also ends the wait for the configuration.
-  const waitingForConfig = awaitConfig(context, signal)
+  const waitingForConfig = awaitNetworkConfig(context, signal)
   const config = await Promise.race([waitingForConfig, lookingForExternal.then(() => waitingForConfig)])
   forgetFirst()
   if (config === undefined) return undefined
@@ -79,20 +91,20 @@ export async function joinNetwork(
   events.externalFound(external)
   throwIfProblem('flannel/unusable-backend', backend.problemWith?.(external))
   const previous = await readingPrevious
-  const formerNetworks = formerNetworksOf(previous, network)
+  const formerNetworks = previousNetworkCidrs(previous, network)
   const newcomer = { ...context, config, backend, formerNetworks, formerDevices: [], takesOver: false }
-  const ownership = ownershipOf(newcomer, external)
+  const ownership = kernelObjectOwnership(newcomer, external)
   const looked = await looking
   const isFresh = clock.monotonicMs() - looked.atMs <= freshMs
   const { state } = isFresh ? looked : await observeKernel(context, signal)
-  const formerDevices = staleDevicesIn(state, keyspace, backend)
+  const formerDevices = findStaleVxlanDevices(state, keyspace, backend)
   const devices = new Set([...ownership.devices.map((device) => device.name), ...formerDevices])
   const problem = findNetworkOverlap(state, { network: config.network, external, devices }, storeAddresses())
   throwIfProblem('flannel/network-overlaps', problem)
-  const mac = await prepareDevice(newcomer, external, state, signal)
+  const mac = await prepareVxlanDevice(newcomer, external, state, signal)
   const takesOver = await shouldAdoptRoutes({ ...context, previous, network }, state, signal)
-  const membership: Membership = { ...newcomer, formerDevices, mac, takesOver }
-  for (const { destination, gateway, device } of adoptedRoutes(state, ownershipOf(membership, external)))
+  const membership: JoinedNetworkContext = { ...newcomer, formerDevices, mac, takesOver }
+  for (const { destination, gateway, device } of adoptedRoutes(state, kernelObjectOwnership(membership, external)))
     events.routeAdopted(`${destination} via ${gateway} dev ${device}`)
   return { membership, external, previous: previous.subnet, configText }
 }
@@ -100,6 +112,6 @@ export async function joinNetwork(
 /** Observes links, addresses and routes. The overlay device's neighbours and FDB entries are read later. */
 async function observeKernel({ kernel, keyspace, clock }: NetworkContext, signal: AbortSignal) {
   const atMs = clock.monotonicMs()
-  const ownership = { devices: [], networks: [], routeProtocol, mark: deviceAliasOf(keyspace) }
+  const ownership = { devices: [], networks: [], routeProtocol, mark: networkDeviceAlias(keyspace) }
   return { atMs, state: await kernel.observe(ownership, signal) }
 }

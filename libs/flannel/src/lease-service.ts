@@ -3,25 +3,29 @@
  * interface. They end on abort or when the lease is lost.
  */
 
-import type { OverlayFilter, Ownership } from '@cluster/linux-net/state'
+import type { OverlayFirewallConfig, Ownership } from '@cluster/linux-net/state'
 import { formatNet4 } from '@cluster/subnet'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
 import { createInterfaceTracker } from './interface-tracker.ts'
-import { createFilterReconciler } from './kernel/filter-reconciler.ts'
+import { createFirewallReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
-import { createLeaseHolder } from './leases/hold-lease.ts'
-import { leaseAttributesOf, type Membership, ownershipOf } from './membership.ts'
-import { findNetworkOverlap, type LocalContext, topologyOf } from './peers/evaluate-lease.ts'
+import { createLeaseRenewer } from './leases/hold-lease.ts'
+import { buildLeaseAttributes, type JoinedNetworkContext, kernelObjectOwnership } from './membership.ts'
+import { extractLocalTopology, findNetworkOverlap, type LeaseEvaluationContext } from './peers/evaluate-lease.ts'
 import { createPeerCache } from './peers/peer-cache.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'
 
 export type LeaseService = Awaited<ReturnType<typeof createLeaseService>>
 
 /** Wires the parts of the service for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts them. */
-export async function createLeaseService(membership: Membership, lease: HeldLease, firstExternal: ExternalInterface) {
+export async function createLeaseService(
+  membership: JoinedNetworkContext,
+  lease: HeldLease,
+  firstExternal: ExternalInterface,
+) {
   const { kernel, settings, keyspace, view, events, backend, mac, storeAddresses = () => [] } = membership
   const { network } = membership.config
   const own = lease.subnet.v4 ?? network
@@ -40,8 +44,9 @@ export async function createLeaseService(membership: Membership, lease: HeldLeas
     reconciler.notify()
   })
 
-  const ownership = (): Ownership => ownershipOf({ ...membership, ...progress }, link.external(), tunnel?.device())
-  const local = (): LocalContext => {
+  const ownership = (): Ownership =>
+    kernelObjectOwnership({ ...membership, ...progress }, link.external(), tunnel?.device())
+  const local = (): LeaseEvaluationContext => {
     const devices = new Set(ownership().devices.map(({ name }) => name))
     const device = backend.device ?? tunnel?.device()
     return { backend, network, ownKey, own, external: link.external(), device, mac, devices }
@@ -57,14 +62,14 @@ export async function createLeaseService(membership: Membership, lease: HeldLeas
       return { state: backend.desired(from, peers.peers()), scope: peers.takeScope() }
     },
     onObserved: (state) => {
-      peers.look(topologyOf(state, local(), storeAddresses()))
+      peers.look(extractLocalTopology(state, local(), storeAddresses()))
       link.look(state)
     },
   })
-  const holder = createLeaseHolder(membership, lease)
+  const holder = createLeaseRenewer(membership, lease)
   const { masquerade, forward } = settings
-  const filter: OverlayFilter = { network: formatNet4(network), subnet: formatNet4(own), masquerade, forward }
-  const rules = createFilterReconciler(kernel.filter, filter, events)
+  const filter: OverlayFirewallConfig = { network: formatNet4(network), subnet: formatNet4(own), masquerade, forward }
+  const rules = createFirewallReconciler(kernel.filter, filter, events)
   const write = createSubnetFileWriter(membership.subnetFile, { network, subnet: own, ipMasq: masquerade }, events)
   const writeSubnetFile = (signal: AbortSignal): Promise<void> => write(backend.mtu(link.external().mtu), signal)
   const updateSubnetFile = (signal: AbortSignal): Promise<void> =>
@@ -82,7 +87,7 @@ export async function createLeaseService(membership: Membership, lease: HeldLeas
     if (external.interfaceAddress !== before.interfaceAddress) view.reconnect()
     peers.invalidate()
     tunnel?.rebind(external.interfaceAddress)
-    holder.update(leaseAttributesOf(membership, external))
+    holder.update(buildLeaseAttributes(membership, external))
     reconciler.notify()
     await updateSubnetFile(signal)
   }

@@ -6,21 +6,21 @@ import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4, toIp4 }
 import type { Backend } from './backends/backend.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
-import { deviceAliasOf, type Keyspace } from './leases/keyspace.ts'
-import type { NetworkView } from './leases/network-view.ts'
-import type { FlannelPorts } from './options.ts'
+import { type Keyspace, networkDeviceAlias } from './leases/keyspace.ts'
+import type { NetworkWatchCache } from './leases/network-view.ts'
+import type { FlannelDependencies } from './options.ts'
 import type { Settings } from './settings.ts'
 
 /** The dependencies (store, kernel, clock) and settings that all parts of one network's service share. */
-export type NetworkContext = Omit<FlannelPorts, 'config'> & {
+export type NetworkContext = Omit<FlannelDependencies, 'config'> & {
   readonly settings: Settings
   readonly keyspace: Keyspace
-  readonly view: NetworkView
+  readonly view: NetworkWatchCache
   readonly events: FlannelEvents
 }
 
 /** What a machine knows once it has joined a network. It does not change while the service runs. */
-export type Membership = NetworkContext & {
+export type JoinedNetworkContext = NetworkContext & {
   readonly config: NetworkConfig
   readonly backend: Backend
   /** The tunnel device's hardware address, where it has one. */
@@ -34,8 +34,8 @@ export type Membership = NetworkContext & {
 }
 
 /** The kernel objects that this network may change or delete. */
-export function ownershipOf(
-  basis: Omit<Membership, keyof NetworkContext> & Pick<Membership, 'keyspace'>,
+export function kernelObjectOwnership(
+  basis: Omit<JoinedNetworkContext, keyof NetworkContext> & Pick<JoinedNetworkContext, 'keyspace'>,
   external: ExternalInterface,
   tunDevice?: string,
 ): Ownership {
@@ -49,18 +49,27 @@ export function ownershipOf(
     networks: [formatNet4(config.network), ...formerNetworks],
     routeProtocol,
     ...(takesOver ? { adoptedProtocols: ['boot'] } : {}),
-    mark: deviceAliasOf(keyspace),
+    mark: networkDeviceAlias(keyspace),
     underlay: external.device,
   }
 }
 
 /** This network's vxlan devices that are left over from another backend or VNI. */
-export const staleDevicesIn = ({ links }: NetworkState, keyspace: Keyspace, backend: Backend): readonly string[] =>
+export const findStaleVxlanDevices = (
+  { links }: NetworkState,
+  keyspace: Keyspace,
+  backend: Backend,
+): readonly string[] =>
   links
-    .filter(({ name, kind, alias }) => kind === 'vxlan' && alias === deviceAliasOf(keyspace) && name !== backend.device)
+    .filter(
+      ({ name, kind, alias }) => kind === 'vxlan' && alias === networkDeviceAlias(keyspace) && name !== backend.device,
+    )
     .map(({ name }) => name)
 
 /** The attributes that this machine publishes in its lease. */
-export function leaseAttributesOf({ backend, mac }: Membership, { publicIp }: ExternalInterface): LeaseAttributes {
+export function buildLeaseAttributes(
+  { backend, mac }: JoinedNetworkContext,
+  { publicIp }: ExternalInterface,
+): LeaseAttributes {
   return { publicIp: parseIp4(publicIp) ?? toIp4(0), backendType: backend.leaseType, backendData: backend.data?.(mac) }
 }

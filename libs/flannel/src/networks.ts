@@ -1,5 +1,5 @@
 /** Runs several overlay networks on one machine, like `--networks` of flannel 0.5. */
-import type { Flannel, FlannelEnd } from './options.ts'
+import type { Flannel, FlannelExitReason } from './options.ts'
 
 /**
  * Runs several services until the signal fires. When one ends or fails, the others are stopped.
@@ -7,7 +7,7 @@ import type { Flannel, FlannelEnd } from './options.ts'
  * @returns `lease-lost` if one of them lost its lease
  * @throws what the first that failed threw
  */
-export async function runNetworks(networks: readonly Flannel[], signal: AbortSignal): Promise<FlannelEnd> {
+export async function runNetworks(networks: readonly Flannel[], signal: AbortSignal): Promise<FlannelExitReason> {
   const stop = new AbortController()
   const both = AbortSignal.any([signal, stop.signal])
   const runs = await Promise.allSettled(networks.map((network) => network.run(both).finally(() => stop.abort())))

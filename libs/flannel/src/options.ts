@@ -4,10 +4,10 @@ import type { Key, Kv } from '@cluster/kv'
 import type { Kernel, OpenUdpTunnel } from '@cluster/linux-net/state'
 import { type Clock, type Logger, type Meter, type Random, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import type { FlannelMessages } from './events.ts'
-import type { FindExternal } from './external.ts'
-import type { CheckReport } from './inspect/check.ts'
-import type { Plan } from './inspect/overlay.ts'
+import type { LogMessageOverrides } from './events.ts'
+import type { ExternalInterfaceFinder } from './external.ts'
+import type { PeerCheckReport } from './inspect/check.ts'
+import type { KernelChangePlan } from './inspect/overlay.ts'
 import type { FlannelStatus } from './inspect/status.ts'
 import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
@@ -47,7 +47,7 @@ export type FlannelOptions = {
   readonly openUdpTunnel?: OpenUdpTunnel
   /** The file from which container runtimes read the subnet. Default: kept in memory. */
   readonly subnetFile?: SubnetFile | undefined
-  readonly findExternal: FindExternal
+  readonly findExternal: ExternalInterfaceFinder
   /**
    * The store's current IP addresses. A network or lease that contains one is rejected. Called at the start and at each
    * observation of the kernel; omit it for an embedded store.
@@ -55,7 +55,7 @@ export type FlannelOptions = {
   readonly storeAddresses?: () => readonly string[]
   /** The API of etcd that the store has, so that hints show the right command. Default: v2. */
   readonly storeApi?: () => 'v2' | 'v3'
-  readonly messages?: FlannelMessages | undefined
+  readonly messages?: LogMessageOverrides | undefined
   readonly config?: FlannelConfig
   /** The time source. By default, `clock` and `random` are those of the system. */
   readonly clock?: Clock | undefined
@@ -66,9 +66,9 @@ export type FlannelOptions = {
 }
 
 /** The options with all defaults filled in. */
-export type FlannelPorts = ReturnType<typeof withDefaultPorts>
+export type FlannelDependencies = ReturnType<typeof withDefaultDependencies>
 
-export const withDefaultPorts = ({
+export const withDefaultDependencies = ({
   subnetFile = createMemorySubnetFile(),
   clock = systemClock,
   random = systemRandom,
@@ -78,7 +78,7 @@ export const withDefaultPorts = ({
 }: FlannelOptions) => ({ ...options, subnetFile, clock, random, log, meter })
 
 /** How a run ended without a failure: on the caller's signal, or because another machine holds our subnet. */
-export type FlannelEnd = 'stopped' | 'lease-lost'
+export type FlannelExitReason = 'stopped' | 'lease-lost'
 
 export type Flannel = {
   /**
@@ -86,7 +86,7 @@ export type Flannel = {
    * no packets; only the udp tunnel ends with the process.
    * @throws FlannelError if the overlay cannot work on this machine; nothing is left half-configured
    */
-  readonly run: (signal: AbortSignal) => Promise<FlannelEnd>
+  readonly run: (signal: AbortSignal) => Promise<FlannelExitReason>
   /** Resolves once `status().ready` is true for the first time; with `false` when the signal fires or `run` ends before. */
   readonly ready: (signal: AbortSignal) => Promise<boolean>
   readonly status: () => FlannelStatus
@@ -94,11 +94,11 @@ export type Flannel = {
    * The difference between the desired and the observed kernel state. Changes nothing.
    * @throws FlannelError `flannel/not-running` without a lease
    */
-  readonly plan: (signal?: AbortSignal) => Promise<Plan>
+  readonly plan: (signal?: AbortSignal) => Promise<KernelChangePlan>
   /**
    * Checks the path to a peer, hop by hop.
    * @param peer its subnet, an address in it, or its public address
    * @throws FlannelError `flannel/unknown-peer`, `flannel/not-running`
    */
-  readonly check: (peer: string, signal?: AbortSignal) => Promise<CheckReport>
+  readonly check: (peer: string, signal?: AbortSignal) => Promise<PeerCheckReport>
 }

@@ -1,36 +1,39 @@
 /** Reads the previous run's subnet and network from the subnet file. */
 
 import { type NetworkState, routeProtocol } from '@cluster/linux-net/state'
-import { formatNet4, type Net4, parseEnvFile, parseNet4, previousSubnet, type Subnet } from '@cluster/subnet'
+import { formatNet4, type Net4, parseEnvFile, parseNet4, parsePreviousSubnet, type Subnet } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
-import { deviceAliasOf } from './leases/keyspace.ts'
+import { networkDeviceAlias } from './leases/keyspace.ts'
 import type { NetworkContext } from './membership.ts'
 import type { SubnetFile } from './subnet-file.ts'
 
-export type PreviousRun = { readonly subnet?: Subnet | undefined; readonly network?: Net4 | undefined }
+export type PreviousSubnetEnv = { readonly subnet?: Subnet | undefined; readonly network?: Net4 | undefined }
 
 /**
  * The subnet and the network of the last run; neither when there is no file.
  *
  * @throws FlannelError `flannel/subnet-file`; what the file's port throws
  */
-export async function readPreviousRun(file: SubnetFile, signal: AbortSignal): Promise<PreviousRun> {
+export async function readPreviousSubnetEnv(file: SubnetFile, signal: AbortSignal): Promise<PreviousSubnetEnv> {
   const text = await file.read(signal)
   if (text === undefined) return {}
-  const subnet = previousSubnet(text)
+  const subnet = parsePreviousSubnet(text)
   if (!subnet.ok) throw new FlannelError('flannel/subnet-file', subnet.error.message, { hint: subnet.error.hint })
-  return { subnet: subnet.value, network: networkInSubnetFile(text) }
+  return { subnet: subnet.value, network: parseSubnetFileNetwork(text) }
 }
 
 /** The `FLANNEL_NETWORK` of a subnet file, if it is valid. */
-export const networkInSubnetFile = (text: string): Net4 | undefined =>
+export const parseSubnetFileNetwork = (text: string): Net4 | undefined =>
   parseNet4(parseEnvFile(text).get('FLANNEL_NETWORK') ?? '')
 
 /** The network of the last run, if it is not the current one. */
-export const formerNetworksOf = ({ network: former }: PreviousRun, network: string): readonly string[] =>
+export const previousNetworkCidrs = ({ network: former }: PreviousSubnetEnv, network: string): readonly string[] =>
   former === undefined || formatNet4(former) === network ? [] : [formatNet4(former)]
 
-type Start = Pick<NetworkContext, 'kernel' | 'keyspace'> & { readonly previous: PreviousRun; readonly network: string }
+type Start = Pick<NetworkContext, 'kernel' | 'keyspace'> & {
+  readonly previous: PreviousSubnetEnv
+  readonly network: string
+}
 
 /**
  * Whether the original flanneld ran here last, so that its routes must be adopted. True only if a subnet file exists
@@ -40,8 +43,8 @@ export async function shouldAdoptRoutes(start: Start, state: NetworkState, signa
   const { kernel, keyspace, previous, network } = start
   if (previous.subnet === undefined) return false
   if (state.routes.some(({ protocol }) => protocol === routeProtocol)) return false
-  if (state.links.some(({ alias }) => alias === deviceAliasOf(keyspace))) return false
-  const networks = [network, ...formerNetworksOf(previous, network)]
+  if (state.links.some(({ alias }) => alias === networkDeviceAlias(keyspace))) return false
+  const networks = [network, ...previousNetworkCidrs(previous, network)]
   try {
     for (const one of networks) if ((await kernel.filter.observe(one, signal)).lines.length > 0) return false
     return true

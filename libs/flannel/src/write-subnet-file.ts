@@ -7,13 +7,13 @@ import type { SubnetFile } from './subnet-file.ts'
 const mtuSmall = 576
 
 /** Writes the subnet file with this MTU. Errors of the `SubnetFile` port are passed on. */
-export type WriteSubnetFile = (mtu: number, signal: AbortSignal) => Promise<void>
+export type SubnetFileWriter = (mtu: number, signal: AbortSignal) => Promise<void>
 
 export function createSubnetFileWriter(
   file: Pick<SubnetFile, 'write'>,
   lease: { readonly network: Net4; readonly subnet: Net4; readonly ipMasq: boolean },
   events: Pick<FlannelEvents, 'mtuSmall' | 'subnetFileWritten'>,
-): WriteSubnetFile {
+): SubnetFileWriter {
   let written: string | undefined
   return async (mtu, signal) => {
     const text = renderSubnetEnv({ ...lease, mtu })

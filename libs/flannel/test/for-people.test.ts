@@ -7,8 +7,8 @@ import {
   cleanup,
   createMemorySubnetFile,
   FlannelError,
-  planOf,
-  planStart,
+  planDaemonStart,
+  planKernelChanges,
   readOverlay,
   readStatus,
   runNetworks,
@@ -181,7 +181,7 @@ it('plan lists the changes and applies none', async () => {
   })
   machine.kernel.dropFilter('10.5.0.0/16')
   const applied = machine.kernel.applied.length
-  const { lines, notes } = planOf(await readOverlay(readingOf(machine), never))
+  const { lines, notes } = planKernelChanges(await readOverlay(readingOf(machine), never))
   expect(lines[0]).toBe('ip route replace 10.5.240.0/24 via 10.5.240.0 dev flannel.1 proto 156 onlink')
   expect(lines.slice(1).every((line) => line.startsWith('nft + '))).toBe(true)
   expect(notes).toEqual(['10.5.241.0/24 of 10.78.0.41: ignoring non-vxlan subnet: type='])
@@ -210,7 +210,7 @@ describe('without a daemon', () => {
   it('foresees what the first start changes, and takes nothing', async () => {
     const { kernel, options, random } = bare('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')
     const leases = await network.leases()
-    const { lines, notes } = await planStart({ ...options, random }, never)
+    const { lines, notes } = await planDaemonStart({ ...options, random }, never)
     expect(notes).toEqual(['10.78.0.11 has no lease; a start would ask for 10.5.34.0/24, the subnet of the last run'])
     expect([await network.leases(), kernel.applied]).toEqual([leases, []])
     expect(lines.filter((line) => !line.startsWith('nft '))).toMatchInlineSnapshot(`
@@ -228,18 +228,18 @@ describe('without a daemon', () => {
 
   it('foresees exactly that, but for the hardware address', async () => {
     const { kernel, options, random } = bare('FLANNEL_NETWORK=10.5.0.0/16\nFLANNEL_SUBNET=10.5.34.1/24\n')
-    const { lines } = await planStart({ ...options, random }, never)
+    const { lines } = await planDaemonStart({ ...options, random }, never)
     network.start('10.78.0.11', { kernel, file: createMemorySubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n') })
     await network.clock.advance(1000)
     const foreseen = lines.flatMap((line) => /^(?:ip|bridge) (.*)$/.exec(line)?.[1] ?? [])
     const done = kernel.applied.map((line) => line.replace(/ address [0-9a-f:]{17}/, ''))
     expect(done.toSorted()).toEqual(foreseen.toSorted())
-    expect(await planStart({ ...options, random }, never)).toEqual({ lines: [], notes: [] })
+    expect(await planDaemonStart({ ...options, random }, never)).toEqual({ lines: [], notes: [] })
   })
 
   it('picks a random subnet without a previous run, and says so', async () => {
     const { options, random } = bare()
-    const { lines, notes } = await planStart({ ...options, random }, never)
+    const { lines, notes } = await planDaemonStart({ ...options, random }, never)
     expect(notes).toEqual([expect.stringMatching(/would ask for 10\.5\.\d+\.0\/24, chosen at random/)])
     expect(lines.join()).toContain('addr')
   })
@@ -248,7 +248,7 @@ describe('without a daemon', () => {
     const { options, random } = bare()
     const notes = async (config: object): Promise<readonly string[]> => {
       await network.setConfig(config)
-      const plan = await planStart({ ...options, random }, never)
+      const plan = await planDaemonStart({ ...options, random }, never)
       expect(plan.lines).toEqual([])
       return plan.notes
     }
@@ -258,17 +258,17 @@ describe('without a daemon', () => {
     ).toEqual([expect.stringContaining('is free of the')])
     const natted = { ...(await options.findExternal()), publicIp: '192.0.2.1' }
     await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'host-gw' } })
-    expect((await planStart({ ...options, random, findExternal: async () => natted }, never)).notes).toEqual([
+    expect((await planDaemonStart({ ...options, random, findExternal: async () => natted }, never)).notes).toEqual([
       expect.stringContaining('on a NAT'),
     ])
     await network.setConfig('{')
-    await expect(planStart({ ...options, random }, never)).rejects.toMatchObject({ code: 'flannel/not-running' })
+    await expect(planDaemonStart({ ...options, random }, never)).rejects.toMatchObject({ code: 'flannel/not-running' })
   })
 
   it('foresees that udp opens a device', async () => {
     const { options, random } = bare()
     await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'udp' } })
-    expect((await planStart({ ...options, random }, never)).notes[1]).toBe(
+    expect((await planDaemonStart({ ...options, random }, never)).notes[1]).toBe(
       'a start would open a tunnel device for 10.5.0.0/16, which ends with it',
     )
   })
@@ -285,7 +285,7 @@ describe('without a daemon', () => {
         route: { destination: '10.4.8.0/24', gateway: '10.78.0.9', device: 'eth0', protocol: 'boot' },
       },
     )
-    const { lines } = await planStart({ ...options, random }, never)
+    const { lines } = await planDaemonStart({ ...options, random }, never)
     expect(lines.filter((line) => line.startsWith('ip route del'))).toHaveLength(2)
   })
 

@@ -26,7 +26,7 @@ import {
   type ExternalInterface,
   type Flannel,
   type FlannelConfig,
-  type FlannelEnd,
+  type FlannelExitReason,
 } from '../src/index.ts'
 
 export const prefix = '/coreos.com/network'
@@ -121,7 +121,7 @@ export type TestMachine = {
   readonly tunnels: ReturnType<typeof createTestTunnels>
   readonly external: (change: Partial<ExternalInterface> | 'gone') => void
   /** How the run ended, once it has. */
-  readonly end: () => FlannelEnd | { readonly error: unknown } | undefined
+  readonly end: () => FlannelExitReason | { readonly error: unknown } | undefined
   readonly stop: () => Promise<void>
   readonly messages: () => readonly string[]
 }
@@ -196,7 +196,7 @@ export function createTestNetwork(): TestNetwork {
       meter: silentMeter,
     })
     const stopping = new AbortController()
-    let end: FlannelEnd | { readonly error: unknown } | undefined
+    let end: FlannelExitReason | { readonly error: unknown } | undefined
     const running = flannel.run(stopping.signal).then(
       (value) => {
         end = value

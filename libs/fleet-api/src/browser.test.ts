@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { fetchFleet } from './browser.ts'
-import { encodeWarning } from './warning.ts'
+import { createFetchFleetClient } from './browser.ts'
+import { encodeWarningHeader } from './warning.ts'
 
 const answering =
   (answer: () => Response | Promise<Response>, requests: string[] = []): typeof globalThis.fetch =>
@@ -12,9 +12,13 @@ const answering =
 it('a web page has the same client, over fetch', async () => {
   const requests: string[] = []
   const warnings: string[] = []
-  const headers = { Warning: `${encodeWarning('the brake holds')}, ${encodeWarning('a, "b"')}` }
+  const headers = { Warning: `${encodeWarningHeader('the brake holds')}, ${encodeWarningHeader('a, "b"')}` }
   const fetch = answering(() => new Response('{"units":[{"name":"a.service"}]}', { headers }), requests)
-  const fleet = fetchFleet({ url: 'http://10.0.0.1:49153/', fetch, onWarning: (text) => warnings.push(text) })
+  const fleet = createFetchFleetClient({
+    url: 'http://10.0.0.1:49153/',
+    fetch,
+    onWarning: (text) => warnings.push(text),
+  })
   expect((await fleet.listUnits()).map(({ name }) => name)).toEqual(['a.service'])
   expect(warnings).toEqual(['the brake holds', 'a, "b"'])
   await fleet.putUnit('a.service', { targetState: 'launched' })
@@ -25,7 +29,7 @@ it('a web page has the same client, over fetch', async () => {
 })
 
 it('distinguishes an unreachable server from an aborted request', async () => {
-  const fleet = fetchFleet({ fetch: answering(() => Promise.reject(new TypeError('Failed to fetch'))) })
+  const fleet = createFetchFleetClient({ fetch: answering(() => Promise.reject(new TypeError('Failed to fetch'))) })
   await expect(fleet.listMachines()).rejects.toMatchObject({ code: 'fleet-api/unreachable' })
   await expect(fleet.listMachines(AbortSignal.abort())).rejects.toMatchObject({ code: 'fleet-api/aborted' })
 })

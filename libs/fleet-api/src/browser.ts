@@ -4,48 +4,58 @@
  */
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
-import { decodeWarnings } from './warning.ts'
+import { decodeWarningHeader } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { defaultConfigFile } from './defaults.ts'
-export { FleetApiError, type FleetApiErrorCode, isFleetApiError, isTransientError, orUnsupported } from './errors.ts'
-export { hasTakenOrder } from './order.ts'
+export {
+  catchUnsupportedRoute,
+  FleetApiError,
+  type FleetApiErrorCode,
+  isFleetApiError,
+  isTransientError,
+} from './errors.ts'
+export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
+  AgentUnitReport,
   FleetAccessRules,
-  FleetBrake,
   FleetCertificate,
   FleetCordon,
-  FleetEngine,
+  FleetEngineLeader,
   FleetLog,
   FleetLogLine,
   FleetMachine,
-  FleetStore,
   FleetStoreMember,
+  FleetStoreMembership,
   FleetUnit,
   FleetUnitState,
   FleetUser,
-  MachineVerdict,
+  MachinePlacementVerdict,
   MetadataChange,
-  PutOutcome,
-  UnitExplanation,
-  UnitOrder,
-  UnitReason,
-  UnitReport,
-  UnitStart,
+  OneTimeUnitCommand,
+  PlacementExplanation,
+  PutUnitResult,
+  RescheduleBrakeStatus,
+  UnitFailureReason,
+  UnitStartResult,
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'
 
-export type FetchFleetOptions = FleetClientOptions & {
+export type FetchFleetClientOptions = FleetClientOptions & {
   /** The URL of fleetd: `http://10.0.0.1:49153`. Default: the page's origin. */
   readonly url?: string | undefined
   readonly fetch?: typeof globalThis.fetch | undefined
 }
 
 /** Creates a client. It sends nothing before the first call, and has no timeout: pass a signal to limit a wait. */
-export function fetchFleet({ url = '', fetch = globalThis.fetch, ...options }: FetchFleetOptions = {}): FleetClient {
+export function createFetchFleetClient({
+  url = '',
+  fetch = globalThis.fetch,
+  ...options
+}: FetchFleetClientOptions = {}): FleetClient {
   const base = url.replace(/\/+$/, '')
   const endpoint = base === '' ? 'the server of this page' : base
   const asApiError = (cause: unknown, signal: AbortSignal | null): FleetApiError => {
@@ -69,7 +79,7 @@ export function fetchFleet({ url = '', fetch = globalThis.fetch, ...options }: F
     async ({ method, path, headers = {}, body = null, isStream = false, signal = null }) => {
       try {
         const answer = await fetch(`${base}${path}`, { method, headers, body, signal })
-        const warnings = decodeWarnings(answer.headers.get('Warning') ?? '')
+        const warnings = decodeWarningHeader(answer.headers.get('Warning') ?? '')
         if (isStream && answer.status === 200 && answer.body !== null) {
           return { status: 200, body: '', stream: chunksOf(answer.body, signal), warnings }
         }

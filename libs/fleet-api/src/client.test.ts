@@ -1,17 +1,17 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createFleetClient } from './client.ts'
-import { orUnsupported } from './errors.ts'
+import { catchUnsupportedRoute } from './errors.ts'
 import type { Route } from './route.ts'
 import { type RouteName, routes } from './routes.ts'
-import type { FleetAnswer, FleetRequest } from './transport.ts'
+import type { FleetRequest, FleetResponse } from './transport.ts'
 
 type Script = Readonly<Record<string, string | readonly [number, string]>>
 
 /** A fake daemon with these replies by `METHOD path`. It answers other requests with 404 and an empty message. */
 function clientOf(script: Script) {
   const sent: FleetRequest[] = []
-  const client = createFleetClient('unix:///run/fleet.sock', async (request): Promise<FleetAnswer> => {
+  const client = createFleetClient('unix:///run/fleet.sock', async (request): Promise<FleetResponse> => {
     sent.push(request)
     const found = script[`${request.method} ${request.path}`] ?? ([404, '{"error":{"code":404,"message":""}}'] as const)
     const [status, body] = typeof found === 'string' ? ([200, found] as const) : found
@@ -168,8 +168,8 @@ describe('an extension of the API', () => {
     await expect(client.uncordon('m')).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
     await expect(client.brake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
     await expect(client.releaseBrake()).rejects.toMatchObject({ code: 'fleet-api/unsupported' })
-    expect(await orUnsupported(client.engine())).toBe('unsupported')
-    await expect(orUnsupported(client.listUnits())).rejects.toMatchObject({ code: 'fleet-api/refused' })
+    expect(await catchUnsupportedRoute(client.engine())).toBe('unsupported')
+    await expect(catchUnsupportedRoute(client.listUnits())).rejects.toMatchObject({ code: 'fleet-api/refused' })
     const idle = clientOf({ 'DELETE /fleet/v1/brake': [409, '{"error":{"code":409,"message":"it does not hold"}}'] })
     expect(await idle.client.releaseBrake()).toBe('not-held')
   })

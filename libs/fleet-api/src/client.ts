@@ -7,30 +7,30 @@ import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetApiError } from './errors.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
-import type { InputOf, ReplyOf, Route } from './route.ts'
+import type { Route, RouteInput, RouteResponseBody } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
 import { type Routes, routes } from './routes.ts'
-import type { FleetCordon, FleetUnit, FleetUnitState, PutOutcome } from './schema.ts'
+import type { FleetCordon, FleetUnit, FleetUnitState, PutUnitResult } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
 
 /** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. */
-export type FleetLogQuery = InputOf<Routes['readLog']>
+export type FleetLogQuery = RouteInput<Routes['readLog']>
 
 type NameArgument<Of> = Of extends { path: `${string}{name}${string}` } ? [name: string] : []
 
 type InputArgument<Of> = Of extends { body: unknown }
-  ? [body: InputOf<Of>]
+  ? [body: RouteInput<Of>]
   : Of extends { query: unknown }
-    ? [query?: InputOf<Of>]
+    ? [query?: RouteInput<Of>]
     : []
 
 type SuccessOf<Of> = Of extends { reply: string }
   ? string
   : Of extends { reply: unknown }
-    ? [Of, ReplyOf<Of>] extends [{ isPaged: true }, { items: infer Items }]
+    ? [Of, RouteResponseBody<Of>] extends [{ isPaged: true }, { items: infer Items }]
       ? Items
-      : ReplyOf<Of>
+      : RouteResponseBody<Of>
     : 'done'
 
 type OutcomeOf<Of> = Of extends { outcomes: infer Outcomes } ? Outcomes[keyof Outcomes] : never
@@ -49,7 +49,7 @@ type CustomMethods = {
    * Creates a unit, replaces its content, or only sets its target state. An instance that does not exist yet and is
    * given no content gets that of its template in the cluster. Throws `fleet-api/invalid-request` for an unknown field.
    */
-  readonly putUnit: (name: string, change: UnitChange, signal?: AbortSignal) => Promise<PutOutcome>
+  readonly putUnit: (name: string, change: UnitChange, signal?: AbortSignal) => Promise<PutUnitResult>
   /** Sets the target state of a unit that exists. Unlike `putUnit`, it never creates an instance. */
   readonly setTargetState: (name: string, targetState: TargetState, signal?: AbortSignal) => Promise<void>
   /** Destroys a unit. Returns whether it existed. */
@@ -88,7 +88,7 @@ export type FleetClientOptions = {
   readonly clock?: Pick<Clock, 'sleep'> | undefined
 }
 
-/** The client over any transport. `connectFleet` and `fetchFleet` supply one over HTTP. */
+/** The client over any transport. `connectFleet` and `createFetchFleetClient` supply one over HTTP. */
 export function createFleetClient(
   endpoint: string,
   transport: FleetTransport,

@@ -1,11 +1,11 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 
-import { type ClientTls, createHttpClient, errnoOf, type HttpClient, HttpError, readText } from '@cluster/http'
+import { type ClientTls, createHttpClient, type HttpClient, HttpError, readText, systemErrorCode } from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
 import type { FleetTransport } from './transport.ts'
-import { decodeWarnings } from './warning.ts'
+import { decodeWarningHeader } from './warning.ts'
 
 export type ConnectFleetOptions = FleetClientOptions & {
   /** `unix:///PATH`, `http://…` or `https://…`. */
@@ -89,7 +89,7 @@ const httpTransport =
         status: answer.status,
         body: await readText(answer.body, { sizeBytesMax: answerBytesMax }),
         warnings: answer.headers.flatMap(([name, value]) =>
-          name.toLowerCase() === 'warning' ? decodeWarnings(value) : [],
+          name.toLowerCase() === 'warning' ? decodeWarningHeader(value) : [],
         ),
       }
     } catch (error) {
@@ -124,7 +124,7 @@ function asApiError(error: unknown, endpoint: FleetEndpoint, timeoutMs: number):
 }
 
 function remedyOf(error: HttpError, endpoint: FleetEndpoint): string {
-  if (error.code === 'http/permission-denied' || errnoOf(error.cause) === 'EACCES') {
+  if (error.code === 'http/permission-denied' || systemErrorCode(error.cause) === 'EACCES') {
     return 'run as root, or as a member of the group that owns the socket'
   }
   const isSecure = endpoint.kind !== 'unix' && endpoint.baseUrl.startsWith('https:')

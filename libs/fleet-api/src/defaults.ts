@@ -7,4 +7,4 @@ export const defaultEndpoint = 'unix:///var/run/fleet.sock'
 export const defaultConfigFile = '/etc/fleet/fleet.conf'
 
 /** The directory of state and logs when fleetd runs units without systemd. */
-export const defaultProcessDirectory = '/run/fleet/process'
+export const defaultSupervisorDirectory = '/run/fleet/process'

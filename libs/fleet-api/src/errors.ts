@@ -23,7 +23,7 @@ export type FleetApiErrorCode =
   | 'fleet-api/aborted'
 
 /** The daemon's error response. */
-export type FailedAnswer = {
+export type FleetErrorResponse = {
   readonly status: number
   /** The raw body, cut to 4,096 characters. */
   readonly body: string
@@ -36,12 +36,12 @@ export type FailedAnswer = {
 /** A request to a fleet daemon failed. `answer` is set if the daemon sent an error response. */
 export class FleetApiError extends ClusterError<FleetApiErrorCode> {
   override readonly name = 'FleetApiError'
-  readonly answer: FailedAnswer | undefined
+  readonly answer: FleetErrorResponse | undefined
 
   constructor(
     code: FleetApiErrorCode,
     message: string,
-    { answer, ...options }: ClusterErrorOptions & { readonly answer?: FailedAnswer } = {},
+    { answer, ...options }: ClusterErrorOptions & { readonly answer?: FleetErrorResponse } = {},
   ) {
     super(code, message, options)
     this.answer = answer
@@ -57,7 +57,7 @@ export const isFleetApiError = (error: unknown): error is FleetApiError =>
   isClusterError(error) && error.code.startsWith('fleet-api/')
 
 /** The result of a call, or `unsupported` if the daemon lacks the route. For programs that also serve an original fleetd. */
-export const orUnsupported = <Value>(call: Promise<Value>): Promise<Value | 'unsupported'> =>
+export const catchUnsupportedRoute = <Value>(call: Promise<Value>): Promise<Value | 'unsupported'> =>
   call.catch((error: unknown) => {
     if (isClusterError(error, 'fleet-api/unsupported')) return 'unsupported'
     throw error

@@ -1,12 +1,12 @@
 /** A transport without a network: it calls the API's HTTP handler in the same process. */
 import type { Handler, HttpBody } from '@cluster/http'
 import type { FleetTransport } from './transport.ts'
-import { decodeWarnings } from './warning.ts'
+import { decodeWarningHeader } from './warning.ts'
 
 /**
  * Creates a transport that calls the handler directly. Requests count as coming from the unix socket, with full access.
  */
-export const handlerTransport =
+export const createInProcessTransport =
   (handler: Handler): FleetTransport =>
   async ({ method, path, headers: given = {}, body = '', isStream = false, signal = new AbortController().signal }) => {
     const url = new URL(path, 'http://local')
@@ -21,7 +21,7 @@ export const handlerTransport =
       signal,
     })
     const { status, headers = [] } = response
-    const warnings = headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarnings(value) : []))
+    const warnings = headers.flatMap(([name, value]) => (name === 'Warning' ? decodeWarningHeader(value) : []))
     const stream = chunksOf(response.body ?? '')
     if (isStream && status === 200) return { status, body: '', stream, warnings }
     const decoder = new TextDecoder()

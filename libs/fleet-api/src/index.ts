@@ -6,33 +6,39 @@
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
-export { defaultConfigFile, defaultEndpoint, defaultProcessDirectory } from './defaults.ts'
+export { defaultConfigFile, defaultEndpoint, defaultSupervisorDirectory } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
-export { type FailedAnswer, FleetApiError, type FleetApiErrorCode, isFleetApiError, orUnsupported } from './errors.ts'
-export { hasTakenOrder } from './order.ts'
+export {
+  catchUnsupportedRoute,
+  FleetApiError,
+  type FleetApiErrorCode,
+  type FleetErrorResponse,
+  isFleetApiError,
+} from './errors.ts'
+export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
+  AgentUnitReport,
   FleetAccessRules,
-  FleetBrake,
   FleetCertificate,
   FleetCordon,
-  FleetEngine,
+  FleetEngineLeader,
   FleetLog,
   FleetLogLine,
   FleetMachine,
-  FleetStore,
   FleetStoreMember,
+  FleetStoreMembership,
   FleetUnit,
   FleetUnitState,
   FleetUser,
-  MachineVerdict,
+  MachinePlacementVerdict,
   MetadataChange,
-  PutOutcome,
-  UnitExplanation,
-  UnitOrder,
-  UnitReason,
-  UnitReport,
-  UnitStart,
+  OneTimeUnitCommand,
+  PlacementExplanation,
+  PutUnitResult,
+  RescheduleBrakeStatus,
+  UnitFailureReason,
+  UnitStartResult,
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'

@@ -3,14 +3,14 @@ import type { JsonValue } from '@cluster/go-text'
 import type { ConversionConfig, JsonSchema } from '@valibot/to-json-schema'
 import type { Route } from './route.ts'
 import { routes } from './routes.ts'
-import { errorBody, machine, unit, unitOption, unitReport, unitState } from './schema.ts'
+import { agentUnitReportSchema, errorBody, machine, unit, unitOption, unitState } from './schema.ts'
 import type { Schema } from './wire.ts'
 
 /** Entities that several routes use are named, so that generated clients have one type for each. */
 const components = {
   Error: errorBody,
   Machine: machine,
-  Report: unitReport,
+  Report: agentUnitReportSchema,
   State: unitState,
   Unit: unit,
   UnitOption: unitOption,

@@ -5,7 +5,7 @@ import type { UnitOption } from '@cluster/unit-file'
 import { FleetApiError, isFleetApiError } from './errors.ts'
 import type { RouteCaller } from './route-caller.ts'
 import { routes } from './routes.ts'
-import type { PutOutcome } from './schema.ts'
+import type { PutUnitResult } from './schema.ts'
 
 /** The whole content is given as `text` or as `options`. With neither, the content stays as it is. */
 export type UnitChange = {
@@ -21,7 +21,7 @@ export async function putUnit(
   name: string,
   { text, options, targetState, ...unknown }: UnitChange,
   signal: AbortSignal | undefined,
-): Promise<PutOutcome> {
+): Promise<PutUnitResult> {
   const [field] = Object.keys(unknown)
   if (field !== undefined) throw invalidChange(name, `the unknown field "${field}"`)
   if (text !== undefined && options !== undefined) throw invalidChange(name, 'both "text" and "options"')
@@ -49,7 +49,7 @@ async function putOptions(
   name: string,
   change: Omit<UnitChange, 'text'>,
   signal: AbortSignal | undefined,
-): Promise<PutOutcome> {
+): Promise<PutUnitResult> {
   // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
   const headers = { Prefer: 'return=representation' }
   const input = { ...change, name }

@@ -4,8 +4,8 @@ import { renderGoJson } from '@cluster/go-text'
 import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
 import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
-import type { FleetAnswer, FleetRequest, FleetTransport } from './transport.ts'
-import { decode, encode, type Schema, type ValueOf } from './wire.ts'
+import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
+import { type DecodedValue, decode, encode, type Schema } from './wire.ts'
 
 export type RouteArguments = {
   /** Fills `{name}` in the path. */
@@ -18,9 +18,9 @@ export type RouteArguments = {
 }
 
 /** A response with a success status, or with an error status that the route maps to a value (its `outcomes`). */
-export type RouteReply = FleetAnswer & {
+export type RouteReply = FleetResponse & {
   /** Parses JSON of this reply; throws `fleet-api/invalid-answer` if it does not match. */
-  readonly decode: <Of extends Schema>(schema: Of, json: string) => ValueOf<Of>
+  readonly decode: <Of extends Schema>(schema: Of, json: string) => DecodedValue<Of>
 }
 
 export type RouteCaller = {
@@ -105,7 +105,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
   }
 }
 
-function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, endpoint: string): ValueOf<Of> {
+function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, endpoint: string): DecodedValue<Of> {
   let parsed: unknown
   try {
     parsed = JSON.parse(json)
@@ -134,7 +134,7 @@ const invalidAnswer = (place: string, endpoint: string, found: string, cause?: u
     { hint: `check that ${endpoint} is a fleetd and not another server, such as the store`, cause },
   )
 
-function failure(place: string, endpoint: string, { status, body, warnings }: FleetAnswer): FleetApiError {
+function failure(place: string, endpoint: string, { status, body, warnings }: FleetResponse): FleetApiError {
   const message = messageOf(body)
   const answer = { status, body: body.slice(0, 4096), message, reasons: warnings.flatMap((text) => text.split('\n')) }
   const error = (code: FleetApiErrorCode, hint: string | undefined): FleetApiError =>

@@ -1,18 +1,18 @@
 /** The form of a route's declaration, and the types that the client and the server derive from one. */
-import type { Schema, ValueOf } from './wire.ts'
+import type { DecodedValue, Schema } from './wire.ts'
 
 /**
  * What the caller must be allowed to do. `run` is checked for the unit in the path, `manage-machine` for the machine in
  * the path; `none` needs no authentication.
  */
-export type Right = 'none' | 'read' | 'run' | 'manage' | 'manage-machine'
+export type RoutePermission = 'none' | 'read' | 'run' | 'manage' | 'manage-machine'
 
 export type Route = {
   /** `ANY` is served for every method; the client sends `GET`. */
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH' | 'ANY'
   /** `{name}` matches one non-empty segment. */
   readonly path: string
-  readonly right: Right
+  readonly right: RoutePermission
   readonly summary: string
   /** Validates the `{name}` parameter of the path. */
   readonly name?: Schema<string>
@@ -40,16 +40,16 @@ export type Route = {
 export const route = <const Path extends string, const Details extends Omit<Route, 'method' | 'path' | 'right'>>(
   method: Route['method'],
   path: Path,
-  right: Right,
+  right: RoutePermission,
   details: Details,
 ): Pick<Route, 'method' | 'right'> & { readonly path: Path } & Details => ({ method, path, right, ...details })
 
 /** The decoded query or body of a route; `undefined` if it has neither. */
-export type InputOf<Of> = Of extends { body: infer Body }
-  ? ValueOf<Body>
+export type RouteInput<Of> = Of extends { body: infer Body }
+  ? DecodedValue<Body>
   : Of extends { query: infer Query }
-    ? ValueOf<Query>
+    ? DecodedValue<Query>
     : undefined
 
 /** The decoded JSON reply of a route; `undefined` if it has none. */
-export type ReplyOf<Of> = Of extends { reply: infer Reply } ? ValueOf<Reply> : undefined
+export type RouteResponseBody<Of> = Of extends { reply: infer Reply } ? DecodedValue<Reply> : undefined

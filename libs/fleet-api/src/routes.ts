@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
-import { converted, described, object, singleField, wireField } from './wire.ts'
+import { object, singleFieldObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
 /** JSON may spell each byte of a unit as a six-byte escape. */
 const unitBodyBytesMax = 8 * 1024 * 1024
@@ -21,7 +21,7 @@ const originalRoutes = {
   /** The machines that are up, by ID. */
   listMachines: route('GET', '/fleet/v1/machines', 'read', {
     summary: 'List the machines that are up',
-    reply: schema.listPage('machines', schema.machine),
+    reply: schema.listPageSchema('machines', schema.machine),
     isPaged: true,
     isOriginal: true,
   }),
@@ -35,10 +35,10 @@ const originalRoutes = {
   listStates: route('GET', '/fleet/v1/state', 'read', {
     summary: 'List the systemd states of units, by unit and machine',
     query: object({
-      unit: wireField('unitName', described('Only of this unit', schema.optionalString)),
-      machineId: wireField('machineID', described('Only on this machine', schema.optionalString)),
+      unit: withWireName('unitName', withOpenApiDescription('Only of this unit', schema.optionalString)),
+      machineId: withWireName('machineID', withOpenApiDescription('Only on this machine', schema.optionalString)),
     }),
-    reply: schema.listPage('states', schema.unitState),
+    reply: schema.listPageSchema('states', schema.unitState),
     isPaged: true,
     isOriginal: true,
   }),
@@ -50,7 +50,7 @@ const originalRoutes = {
   /** All units, by name. */
   listUnits: route('GET', '/fleet/v1/units', 'read', {
     summary: 'List all units',
-    reply: schema.listPage('units', schema.unit),
+    reply: schema.listPageSchema('units', schema.unit),
     isPaged: true,
     isOriginal: true,
   }),
@@ -64,12 +64,18 @@ const originalRoutes = {
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
     body: object({
-      targetState: wireField('desiredState', v.optional(schema.targetState)),
+      targetState: withWireName('desiredState', v.optional(schema.targetState)),
       name: v.optional(v.string()),
-      options: described('The whole content; absent: it stays as it is', v.optional(v.array(schema.unitOption))),
+      options: withOpenApiDescription(
+        'The whole content; absent: it stays as it is',
+        v.optional(v.array(schema.unitOption)),
+      ),
     }),
     bodyBytesMax: unitBodyBytesMax,
-    reply: described('Extension, sent only for "Prefer: return=representation"', v.optional(schema.putOutcome)),
+    reply: withOpenApiDescription(
+      'Extension, sent only for "Prefer: return=representation"',
+      v.optional(schema.putUnitResultSchema),
+    ),
     statuses: { 201: 'Created, or replaced', 204: 'Only the target state was set' },
     isOriginal: true,
   }),
@@ -81,12 +87,13 @@ const originalRoutes = {
 }
 
 const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds since 1970'
-const logNumber = (pattern: RegExp) => converted(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
+const logNumber = (pattern: RegExp) =>
+  withWireConversion(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
 
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
 const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
 
-const forceParameter = converted(
+const forceParameter = withWireConversion(
   v.pipe(v.string(), v.regex(/^(true|false)$/, '"force" is true or false')),
   (text) => text === 'true',
   String,
@@ -116,14 +123,14 @@ export const routes = {
   /** `putUnit` with the text of a unit file, which the daemon parses. */
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file',
-    body: object({ targetState: wireField('desiredState', v.optional(schema.targetState)), text: v.string() }),
+    body: object({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,
-    reply: schema.putOutcome,
+    reply: schema.putUnitResultSchema,
   }),
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',
-    reply: schema.unitExplanation,
+    reply: schema.placementExplanationSchema,
     outcomes: { 404: 'no-such-unit' },
   }),
   /**
@@ -132,28 +139,34 @@ export const routes = {
    */
   order: route('PUT', '/fleet/v1/units/{name}/order', 'run', {
     summary: 'Start, stop or restart a unit once',
-    body: schema.unitOrder,
-    reply: singleField('id', described('Agents report this ID after they have taken the order', v.string())),
+    body: schema.oneTimeUnitCommandSchema,
+    reply: singleFieldObject(
+      'id',
+      withOpenApiDescription('Agents report this ID after they have taken the order', v.string()),
+    ),
   }),
   /** The unit's log, from the machine that has the unit or from `machineId`. */
   readLog: route('GET', '/fleet/v1/units/{name}/log', 'read', {
     summary: 'The log of a unit, from the machine that runs it',
     query: object({
-      lines: described('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
-      afterMs: wireField(
+      lines: withOpenApiDescription('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
+      afterMs: withWireName(
         'after',
-        described('Only later lines, in milliseconds since 1970', v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/))),
+        withOpenApiDescription(
+          'Only later lines, in milliseconds since 1970',
+          v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/)),
+        ),
       ),
-      machineId: wireField(
+      machineId: withWireName(
         'machineID',
-        described('From this machine, also when the unit has left it', v.optional(schema.machineId())),
+        withOpenApiDescription('From this machine, also when the unit has left it', v.optional(schema.machineId())),
       ),
     }),
     reply: schema.unitLog,
   }),
   watch: route('GET', '/fleet/v1/watch', 'read', {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
-    query: object({ after: described('The same as Last-Event-ID', schema.optionalString) }),
+    query: object({ after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString) }),
     reply: 'text/event-stream',
   }),
   whatIf: route('POST', '/fleet/v1/what-if', 'read', {
@@ -164,7 +177,7 @@ export const routes = {
   /** The cordoned machines by ID, also those that are down. */
   listCordons: route('GET', '/fleet/v1/cordons', 'read', {
     summary: 'List the cordoned machines',
-    reply: singleField('cordons', v.array(schema.machineCordon)),
+    reply: singleFieldObject('cordons', v.array(schema.machineCordon)),
   }),
   cordon: route('PUT', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place no new units on a machine; with drain, move its units away',
@@ -179,7 +192,7 @@ export const routes = {
   /** Whether the engine has paused rescheduling because many machines were lost at once (the "brake"). */
   brake: route('GET', '/fleet/v1/brake', 'read', {
     summary: 'Whether the units of lost machines are held back',
-    reply: schema.brakeStatus,
+    reply: schema.rescheduleBrakeSchema,
   }),
   /** Resumes the paused rescheduling of units from the machines that are lost now, for at most 10 minutes. */
   releaseBrake: route('DELETE', '/fleet/v1/brake', 'manage', {
@@ -194,7 +207,7 @@ export const routes = {
   /** The certificates of machines that joined with a token, also of those that are down. */
   certificates: route('GET', '/fleet/v1/certificates', 'read', {
     summary: 'When the certificates of machines expire',
-    reply: singleField('certificates', v.array(schema.machineCertificate)),
+    reply: singleFieldObject('certificates', v.array(schema.machineCertificate)),
   }),
   /** The members of the store. Refused if the store is not embedded in fleetd. */
   store: route('GET', '/fleet/v1/store', 'read', {
@@ -204,7 +217,7 @@ export const routes = {
   /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
   addStoreMember: route('POST', '/fleet/v1/store', 'manage', {
     summary: 'Add a machine to the members of the store',
-    body: singleField(
+    body: singleFieldObject(
       'peerURL',
       v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
       invalidPeerUrl,
@@ -214,7 +227,10 @@ export const routes = {
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
     query: object({
-      isForced: wireField('force', described('Even if the others would be no majority', v.optional(forceParameter))),
+      isForced: withWireName(
+        'force',
+        withOpenApiDescription('Even if the others would be no majority', v.optional(forceParameter)),
+      ),
     }),
   }),
   /** The users and their roles. */
@@ -225,7 +241,7 @@ export const routes = {
   /** Turns access control on or off. */
   switchAccess: route('PUT', '/fleet/v1/access', 'manage', {
     summary: 'Turn access control on or off',
-    body: singleField('on', v.boolean(invalidSwitch), invalidSwitch),
+    body: singleFieldObject('on', v.boolean(invalidSwitch), invalidSwitch),
   }),
   /** Creates or changes a user. Returns the token if `token` asks for a new one. */
   putUser: route('PUT', '/fleet/v1/access/{name}', 'manage', {
@@ -239,19 +255,19 @@ export const routes = {
     ),
     body: object(
       {
-        roles: described(
+        roles: withOpenApiDescription(
           'All roles of the user, such as viewer or operator:web@*',
           v.optional(v.array(v.string(invalidRoles), invalidRoles)),
         ),
-        password: described(
+        password: withOpenApiDescription(
           'A new password of 8 to 256 characters',
           v.optional(v.pipe(v.string(invalidPassword), v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword))),
         ),
-        token: described('Make a new token', v.optional(v.boolean())),
+        token: withOpenApiDescription('Make a new token', v.optional(v.boolean())),
       },
       invalidRoles,
     ),
-    reply: v.optional(object({ token: described('Shown only this once', v.string()) })),
+    reply: v.optional(object({ token: withOpenApiDescription('Shown only this once', v.string()) })),
     statuses: { 204: 'Done; no token was asked for' },
   }),
   /** Removes a user with all roles, token and password. */

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { parseEndpoint } from './endpoint.ts'
 import { routes } from './routes.ts'
 import * as schema from './schema.ts'
-import { decodeWarnings, encodeWarning } from './warning.ts'
+import { decodeWarningHeader, encodeWarningHeader } from './warning.ts'
 import { decode, encode } from './wire.ts'
 
 const text = fc.string({ minLength: 1 })
@@ -54,7 +54,7 @@ describe('decoding reverses encoding', () => {
         { machineId: 'n', fits: false, rule: 'of a later daemon', text: 'no' },
       ],
     } as const
-    expect(decode(schema.unitExplanation, encode(schema.unitExplanation, explanation))).toEqual({
+    expect(decode(schema.placementExplanationSchema, encode(schema.placementExplanationSchema, explanation))).toEqual({
       ok: true,
       value: explanation,
     })
@@ -68,7 +68,7 @@ describe('decoding reverses encoding', () => {
       text: 'it has no room',
       verdict: { kind: 'quota', of: 'memory' },
     }
-    const decoded = decode(schema.unitExplanation, {
+    const decoded = decode(schema.placementExplanationSchema, {
       unit: 'a.service',
       situation: 'waiting',
       summary: ['a'],
@@ -107,10 +107,11 @@ it('any warning survives a round trip through its header', () => {
   fc.assert(
     fc.property(
       fc.string({ unit: 'binary', maxLength: 200 }),
-      (value) => decodeWarnings(`${encodeWarning(value)}, ${encodeWarning('x')}`).join('|') === `${value}|x`,
+      (value) =>
+        decodeWarningHeader(`${encodeWarningHeader(value)}, ${encodeWarningHeader('x')}`).join('|') === `${value}|x`,
     ),
   )
-  expect(decodeWarnings('110 - "stale"')).toEqual([])
+  expect(decodeWarningHeader('110 - "stale"')).toEqual([])
 })
 
 describe('an endpoint', () => {

@@ -3,9 +3,16 @@
  * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
-import { type Explanation, type Verdict, verdictText } from '@cluster/scheduler'
+import { type Explanation, type PlacementVerdict, verdictText } from '@cluster/scheduler'
 import * as v from 'valibot'
-import { converted, described, object, type Schema, type ValueOf, wireField } from './wire.ts'
+import {
+  type DecodedValue,
+  object,
+  type Schema,
+  withOpenApiDescription,
+  withWireConversion,
+  withWireName,
+} from './wire.ts'
 
 /** A string field that decodes to `''` when it is absent from the JSON. */
 const stringOrEmpty = v.optional(v.string(), '')
@@ -13,7 +20,7 @@ const stringOrEmpty = v.optional(v.string(), '')
 const unlessEmpty = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
 
 /** A string field that is treated as absent when it is empty, in both encoding and decoding. */
-export const optionalString = converted(v.optional(v.string()), unlessEmpty, unlessEmpty)
+export const optionalString = withWireConversion(v.optional(v.string()), unlessEmpty, unlessEmpty)
 
 export const stringArray = v.array(v.string())
 
@@ -25,13 +32,13 @@ export const machineId = (message = invalidMachineId): Schema<string> =>
 
 export const errorBody = object({ error: object({ code: v.number(), message: v.string() }) })
 
-type Page<Item> = { readonly items: readonly ValueOf<Schema<Item>>[]; readonly nextPageToken?: string | undefined }
+type Page<Item> = { readonly items: readonly DecodedValue<Schema<Item>>[]; readonly nextPageToken?: string | undefined }
 
 /** One page of a list. An empty list is omitted, so an empty last page is `{}`. */
-// The return type is explicit: inferred, the declaration file expands `ValueOf` ten levels deep and never type-checks.
-export function listPage<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
-  const items = wireField(wireName, v.optional(v.array(item), []))
-  const nextPageToken = described('Where the next page begins; absent on the last page', optionalString)
+// The return type is explicit: inferred, the declaration file expands `DecodedValue` ten levels deep and never type-checks.
+export function listPageSchema<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
+  const items = withWireName(wireName, v.optional(v.array(item), []))
+  const nextPageToken = withOpenApiDescription('Where the next page begins; absent on the last page', optionalString)
   return object(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
 }
 
@@ -40,50 +47,68 @@ export const unitOption = object({ name: stringOrEmpty, section: stringOrEmpty, 
 export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
 
 export const unit = object({
-  cameFrom: described('Extension: the machine that ran the unit before, and has its older log', optionalString),
-  currentState: described('inactive, loaded or launched; a global unit is inactive in lists', optionalString),
-  targetState: wireField('desiredState', described('inactive, loaded or launched', optionalString)),
-  machineId: wireField('machineID', described('The machine that the unit is placed on', optionalString)),
+  cameFrom: withOpenApiDescription(
+    'Extension: the machine that ran the unit before, and has its older log',
+    optionalString,
+  ),
+  currentState: withOpenApiDescription(
+    'inactive, loaded or launched; a global unit is inactive in lists',
+    optionalString,
+  ),
+  targetState: withWireName('desiredState', withOpenApiDescription('inactive, loaded or launched', optionalString)),
+  machineId: withWireName(
+    'machineID',
+    withOpenApiDescription('The machine that the unit is placed on', optionalString),
+  ),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
 })
 
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
-export type FleetUnit = ValueOf<typeof unit>
+export type FleetUnit = DecodedValue<typeof unit>
 
-export const putOutcome = object({
-  hash: described("SHA-1 of the unit's content, as its states have it", optionalString),
+export const putUnitResultSchema = object({
+  hash: withOpenApiDescription("SHA-1 of the unit's content, as its states have it", optionalString),
   kind: v.picklist(['created', 'replaced', 'updated']),
-  warningKinds: described('A stable code for each of the warnings, in the same order', v.optional(stringArray)),
-  warnings: described('About the content, such as an unknown [X-Fleet] key', stringArray),
+  warningKinds: withOpenApiDescription(
+    'A stable code for each of the warnings, in the same order',
+    v.optional(stringArray),
+  ),
+  warnings: withOpenApiDescription('About the content, such as an unknown [X-Fleet] key', stringArray),
 })
 
 /**
  * The result of `putUnit`. `updated`: only the target state was set. `hash` identifies the unit file in published unit
  * states. An original fleetd gives no hash, and says `created` for `replaced`.
  */
-export type PutOutcome = ValueOf<typeof putOutcome>
+export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
 
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
 const unitReason = object({
-  about: described('The other unit that is missing on the machine, or conflicts', optionalString),
-  hint: described('The remedy', optionalString),
-  kind: described('A stable code; programs match on it, not on the text', v.string()),
-  line: described('The line of the unit file: "line 4: ExecStart=/usr/bin/web"', optionalString),
-  log: described("The unit's last log lines, oldest first", converted(v.optional(stringArray), nonEmpty, nonEmpty)),
-  text: described('One sentence: "/usr/bin/web is not on this machine"', v.string()),
+  about: withOpenApiDescription('The other unit that is missing on the machine, or conflicts', optionalString),
+  hint: withOpenApiDescription('The remedy', optionalString),
+  kind: withOpenApiDescription('A stable code; programs match on it, not on the text', v.string()),
+  line: withOpenApiDescription('The line of the unit file: "line 4: ExecStart=/usr/bin/web"', optionalString),
+  log: withOpenApiDescription(
+    "The unit's last log lines, oldest first",
+    withWireConversion(v.optional(stringArray), nonEmpty, nonEmpty),
+  ),
+  text: withOpenApiDescription('One sentence: "/usr/bin/web is not on this machine"', v.string()),
 })
 
 /** Why a unit has failed or has not started. Programs match on `kind`, which is stable, not on `text`. */
-export type UnitReason = ValueOf<typeof unitReason>
+export type UnitFailureReason = DecodedValue<typeof unitReason>
 
 const unitStart = object({
-  outcome: described(
+  outcome: withOpenApiDescription(
     'With succeeded: the unit became active, exited with status 0, or was skipped because a condition was not met',
     v.optional(v.picklist(['up', 'ended', 'skipped'])),
   ),
-  reason: described('With failed: the last known reason, while the report has none of its own', v.optional(unitReason)),
+  reason: withOpenApiDescription(
+    'With failed: the last known reason, while the report has none of its own',
+    v.optional(unitReason),
+  ),
   status: v.picklist(['pending', 'succeeded', 'failed']),
 })
 
@@ -94,40 +119,49 @@ const unitStart = object({
  * notification (`Type=simple`) must first stay active for one second. `failed` changes to `succeeded` if a retry or
  * `Restart=` brings the unit up after all.
  */
-export type UnitStart = ValueOf<typeof unitStart>
+export type UnitStartResult = DecodedValue<typeof unitStart>
 
 const jobKinds = ['start', 'stop', 'restart'] as const
 
-export const unitReport = object({
-  hasEnded: described(
+export const agentUnitReportSchema = object({
+  hasEnded: withOpenApiDescription(
     'The unit exited by itself. It does not run again when it moves, only when it is started',
-    converted(
+    withWireConversion(
       v.optional(v.boolean()),
       (hasEnded) => hasEnded || undefined,
       (hasEnded) => hasEnded,
     ),
   ),
-  invocation: described("systemd's invocation ID of the last run; absent if the unit never ran", optionalString),
-  job: described(
+  invocation: withOpenApiDescription(
+    "systemd's invocation ID of the last run; absent if the unit never ran",
+    optionalString,
+  ),
+  job: withOpenApiDescription(
     "The agent's last systemd job. Its result is running, then done, failed, dependency, timeout, skipped, …",
     v.optional(object({ kind: v.picklist(jobKinds), result: v.string() })),
   ),
-  order: described('The ID of the last order that the agent took; job is of this order or later', optionalString),
+  order: withOpenApiDescription(
+    'The ID of the last order that the agent took; job is of this order or later',
+    optionalString,
+  ),
   reason: v.optional(unitReason),
-  start: described('The result of the latest start; absent if none has begun, or after a stop', v.optional(unitStart)),
+  start: withOpenApiDescription(
+    'The result of the latest start; absent if none has begun, or after a stop',
+    v.optional(unitStart),
+  ),
 })
 
 /** Extension: what an agent reports about a unit beyond systemd's three states. */
-export type UnitReport = ValueOf<typeof unitReport>
+export type AgentUnitReport = DecodedValue<typeof agentUnitReportSchema>
 
 const invalidOrder = 'expect an object with "start", "stop" or "restart" under "kind"'
 
-export const unitOrder = object(
+export const oneTimeUnitCommandSchema = object(
   {
     kind: v.picklist(jobKinds, invalidOrder),
-    machineId: wireField(
+    machineId: withWireName(
       'machineID',
-      described(
+      withOpenApiDescription(
         'Absent: every machine that has the unit',
         v.optional(machineId('"machineID" is not the ID of a machine')),
       ),
@@ -140,33 +174,33 @@ export const unitOrder = object(
  * Extension: a one-time command, unlike a target state, which the agent maintains. An order starts a unit that has
  * exited, restarts one that runs, or stops one that a socket or timer started.
  */
-export type UnitOrder = ValueOf<typeof unitOrder>
+export type OneTimeUnitCommand = DecodedValue<typeof oneTimeUnitCommandSchema>
 
 export const unitState = object({
-  hash: described('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
-  machineId: wireField('machineID', stringOrEmpty),
+  hash: withOpenApiDescription('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
+  machineId: withWireName('machineID', stringOrEmpty),
   name: v.string(),
   // A report in a newer daemon's format must not make the whole list unreadable.
-  report: v.fallback(v.optional(unitReport), undefined),
-  activeState: wireField('systemdActiveState', stringOrEmpty),
-  loadState: wireField('systemdLoadState', stringOrEmpty),
-  subState: wireField('systemdSubState', stringOrEmpty),
+  report: v.fallback(v.optional(agentUnitReportSchema), undefined),
+  activeState: withWireName('systemdActiveState', stringOrEmpty),
+  loadState: withWireName('systemdLoadState', stringOrEmpty),
+  subState: withWireName('systemdSubState', stringOrEmpty),
 })
 
 /** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
-export type FleetUnitState = ValueOf<typeof unitState>
+export type FleetUnitState = DecodedValue<typeof unitState>
 
-const metadata = converted(
+const metadata = withWireConversion(
   v.record(v.string(), v.string()),
   (decoded) => decoded,
   (value) => Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
 export const machine = object({
-  cordon: described(
+  cordon: withOpenApiDescription(
     'Extension: cordoned (gets no new scheduled units) or draining (its units move away, too)',
     v.optional(
-      converted(
+      withWireConversion(
         v.string(),
         // An unknown cordon state from a newer daemon is read as `cordoned`, which implies less than `draining`.
         (state): 'cordoned' | 'draining' => (state === 'draining' ? state : 'cordoned'),
@@ -174,14 +208,14 @@ export const machine = object({
       ),
     ),
   ),
-  hostName: wireField('hostname', described('Extension', optionalString)),
+  hostName: withWireName('hostname', withOpenApiDescription('Extension', optionalString)),
   id: v.string(),
   metadata: v.optional(metadata, {}),
-  primaryIp: wireField('primaryIP', stringOrEmpty),
+  primaryIp: withWireName('primaryIP', stringOrEmpty),
 })
 
 /** A machine that is up. `primaryIp` is `''` if the machine published none. */
-export type FleetMachine = ValueOf<typeof machine>
+export type FleetMachine = DecodedValue<typeof machine>
 
 /** A change of one key of dynamic metadata. `remove` also hides a value from the machine's own configuration. */
 export type MetadataChange =
@@ -189,11 +223,11 @@ export type MetadataChange =
   | { readonly kind: 'remove'; readonly machineId: string; readonly key: string }
 
 /** Looks like JSON Patch, but `value` is an object (docs/rules/fleet.md trap 17). */
-export const metadataChange = converted(
+export const metadataChange = withWireConversion(
   object({
     op: v.picklist(['add', 'remove', 'replace']),
-    path: described('/MACHINE/metadata/KEY', v.string()),
-    value: described('A plain string is accepted, too', v.optional(object({ value: v.string() }))),
+    path: withOpenApiDescription('/MACHINE/metadata/KEY', v.string()),
+    value: withOpenApiDescription('A plain string is accepted, too', v.optional(object({ value: v.string() }))),
   }),
   ({ op, path, value }): MetadataChange => {
     const [, machineId = '', , key = ''] = path.split('/')
@@ -208,28 +242,28 @@ export const metadataChange = converted(
 )
 
 export const machineCordon = object({
-  drain: described('Its units move to other machines, as far as they fit', v.boolean()),
-  machineId: wireField('machineID', v.string()),
+  drain: withOpenApiDescription('Its units move to other machines, as far as they fit', v.boolean()),
+  machineId: withWireName('machineID', v.string()),
 })
 
 /** Extension: a machine, up or not, that gets no new scheduled units. With `drain`, its units move away. */
-export type FleetCordon = ValueOf<typeof machineCordon>
+export type FleetCordon = DecodedValue<typeof machineCordon>
 
-const released = described('IDs of lost machines whose units an operator allowed to move', stringArray)
+const released = withOpenApiDescription('IDs of lost machines whose units an operator allowed to move', stringArray)
 
-export const brakeStatus = converted(
+export const rescheduleBrakeSchema = withWireConversion(
   v.variant('held', [
     v.object({ held: v.literal(false), released }),
     v.object({
       held: v.literal(true),
       released,
       lostMachines: stringArray,
-      wouldMove: described('Units that would move now', v.number()),
-      moved: described('Units that moved shortly before', v.number()),
-      allowed: described('How many units may move', v.number()),
+      wouldMove: withOpenApiDescription('Units that would move now', v.number()),
+      moved: withOpenApiDescription('Units that moved shortly before', v.number()),
+      allowed: withOpenApiDescription('How many units may move', v.number()),
       placedUnits: v.number(),
-      sinceMs: described('Milliseconds since 1970', v.number()),
-      text: described('The same as a sentence', v.string()),
+      sinceMs: withOpenApiDescription('Milliseconds since 1970', v.number()),
+      text: withOpenApiDescription('The same as a sentence', v.string()),
     }),
   ]),
   (wire) => {
@@ -245,80 +279,89 @@ export const brakeStatus = converted(
 )
 
 /** Not in the original API: whether the engine has paused rescheduling because many machines were lost at once. */
-export type FleetBrake = ValueOf<typeof brakeStatus>
+export type RescheduleBrakeStatus = DecodedValue<typeof rescheduleBrakeSchema>
 
 export const engineLeader = object({
-  machineId: wireField('machineID', described('Absent while no machine holds the engine lease', optionalString)),
+  machineId: withWireName(
+    'machineID',
+    withOpenApiDescription('Absent while no machine holds the engine lease', optionalString),
+  ),
 })
 
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
-export type FleetEngine = ValueOf<typeof engineLeader>
+export type FleetEngineLeader = DecodedValue<typeof engineLeader>
 
 export const machineCertificate = object({
-  machineId: wireField('machineID', v.string()),
-  notAfter: described('RFC 3339, UTC', v.string()),
-  isOverdue: wireField('overdue', described('It should have been renewed by now', v.boolean())),
+  machineId: withWireName('machineID', v.string()),
+  notAfter: withOpenApiDescription('RFC 3339, UTC', v.string()),
+  isOverdue: withWireName('overdue', withOpenApiDescription('It should have been renewed by now', v.boolean())),
 })
 
 /** Extension: the certificate that the cluster issued to a machine. */
-export type FleetCertificate = ValueOf<typeof machineCertificate>
+export type FleetCertificate = DecodedValue<typeof machineCertificate>
 
 const storeMember = object({
-  behind: described('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
+  behind: withOpenApiDescription('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
   id: v.string(),
   leads: v.boolean(),
-  name: described("Its machine's name or ID; empty until the member has started", v.string()),
-  peerUrls: wireField('peerURLs', stringArray),
-  problems: described('Health problems that the member reports, a sentence each', v.optional(stringArray)),
-  votes: described('False for a learner, until it has nearly caught up', v.boolean()),
+  name: withOpenApiDescription("Its machine's name or ID; empty until the member has started", v.string()),
+  peerUrls: withWireName('peerURLs', stringArray),
+  problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
+  votes: withOpenApiDescription('False for a learner, until it has nearly caught up', v.boolean()),
 })
 
 /** Extension: a Raft member of the store. `behind` is absent if the member does not answer. */
-export type FleetStoreMember = ValueOf<typeof storeMember>
+export type FleetStoreMember = DecodedValue<typeof storeMember>
 
 export const storeMembership = object({
-  mayFail: described('How many more members may fail before quorum is lost; negative without quorum', v.number()),
+  mayFail: withOpenApiDescription(
+    'How many more members may fail before quorum is lost; negative without quorum',
+    v.number(),
+  ),
   members: v.array(storeMember),
 })
 
 /** Extension: the members of the cluster's store, and how many more of them may fail before quorum is lost. */
-export type FleetStore = ValueOf<typeof storeMembership>
+export type FleetStoreMembership = DecodedValue<typeof storeMembership>
 
 const user = object({
   name: v.string(),
-  roles: described('Such as viewer or operator:web@*', stringArray),
-  hasToken: wireField('token', described('Whether the user has a token', v.boolean())),
-  hasPassword: wireField('password', described('Whether the user has a password', v.boolean())),
+  roles: withOpenApiDescription('Such as viewer or operator:web@*', stringArray),
+  hasToken: withWireName('token', withOpenApiDescription('Whether the user has a token', v.boolean())),
+  hasPassword: withWireName('password', withOpenApiDescription('Whether the user has a password', v.boolean())),
 })
 
 /** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
-export type FleetUser = ValueOf<typeof user>
+export type FleetUser = DecodedValue<typeof user>
 
 export const accessRules = object({
-  isOn: wireField('on', described('False: every client that reaches the API has all rights', v.boolean())),
+  isOn: withWireName(
+    'on',
+    withOpenApiDescription('False: every client that reaches the API has all rights', v.boolean()),
+  ),
   users: v.array(user),
 })
 
 /** Extension: the users of the API, and whether access control is on. */
-export type FleetAccessRules = ValueOf<typeof accessRules>
+export type FleetAccessRules = DecodedValue<typeof accessRules>
 
 const logLine = object({
   message: v.string(),
   pid: v.optional(v.number()),
-  priority: described('syslog priority: 0 emergency … 7 debug', v.optional(v.number())),
+  priority: withOpenApiDescription('syslog priority: 0 emergency … 7 debug', v.optional(v.number())),
   program: v.optional(v.string()),
-  timeMs: described('Milliseconds since 1970, with a fraction', v.number()),
+  timeMs: withOpenApiDescription('Milliseconds since 1970, with a fraction', v.number()),
 })
 
 /** Extension: a journal entry of a unit, or of systemd about the unit. */
-export type FleetLogLine = ValueOf<typeof logLine>
+export type FleetLogLine = DecodedValue<typeof logLine>
 
-export const unitLog = object({ lines: v.array(logLine), machineId: wireField('machineID', v.string()) })
+export const unitLog = object({ lines: v.array(logLine), machineId: withWireName('machineID', v.string()) })
 
 /** Extension: log lines of a unit on one machine, oldest first. */
-export type FleetLog = ValueOf<typeof unitLog>
+export type FleetLog = DecodedValue<typeof unitLog>
 
-const verdict: Schema<Verdict> = v.variant('kind', [
+const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone']) }),
   v.object({ kind: v.literal('machine-id'), required: v.string() }),
   v.object({
@@ -332,9 +375,12 @@ const verdict: Schema<Verdict> = v.variant('kind', [
 
 const machineVerdict = object({
   fits: v.boolean(),
-  machineId: wireField('machineID', v.string()),
-  rule: described('The rule that decided, such as metadata or conflict; fits if none objected', v.string()),
-  text: described('The same as a sentence', v.string()),
+  machineId: withWireName('machineID', v.string()),
+  rule: withOpenApiDescription(
+    'The rule that decided, such as metadata or conflict; fits if none objected',
+    v.string(),
+  ),
+  text: withOpenApiDescription('The same as a sentence', v.string()),
   verdict: v.fallback(v.optional(verdict), undefined),
 })
 
@@ -342,22 +388,34 @@ const machineVerdict = object({
  * Whether one machine can run a unit, and by which rule. The `verdict` details are absent if only a newer daemon knows
  * it.
  */
-export type MachineVerdict = ValueOf<typeof machineVerdict>
+export type MachinePlacementVerdict = DecodedValue<typeof machineVerdict>
 
-export const unitExplanation = object({
-  lines: described('The summary, and then the lines about single machines', stringArray),
-  machineId: wireField('machineID', described('The machine that the unit is placed on', optionalString)),
+export const placementExplanationSchema = object({
+  lines: withOpenApiDescription('The summary, and then the lines about single machines', stringArray),
+  machineId: withWireName(
+    'machineID',
+    withOpenApiDescription('The machine that the unit is placed on', optionalString),
+  ),
   machines: v.array(machineVerdict),
-  situation: described('unknown, not-wanted, global, placed, about-to-move, waiting or unreadable', v.string()),
-  summary: described('The situation, and remarks that concern no single machine', stringArray),
+  situation: withOpenApiDescription(
+    'unknown, not-wanted, global, placed, about-to-move, waiting or unreadable',
+    v.string(),
+  ),
+  summary: withOpenApiDescription('The situation, and remarks that concern no single machine', stringArray),
   unit: v.string(),
 })
 
 /** Extension: why a unit is placed where it is, or why it is not placed. */
-export type UnitExplanation = ValueOf<typeof unitExplanation>
+export type PlacementExplanation = DecodedValue<typeof placementExplanationSchema>
 
 /** Converts the scheduler's explanation of a unit's placement to the form that the API returns. */
-export const explanationOf = ({ unit, situation, summary, lines, machines }: Explanation): UnitExplanation => ({
+export const toApiUnitExplanation = ({
+  unit,
+  situation,
+  summary,
+  lines,
+  machines,
+}: Explanation): PlacementExplanation => ({
   unit,
   situation: situation.kind,
   summary,
@@ -374,32 +432,32 @@ export const explanationOf = ({ unit, situation, summary, lines, machines }: Exp
 
 export const whatIfQuestion = v.union(
   [
-    v.strictObject({ drain: described('IDs of machines', stringArray) }),
-    v.strictObject({ lose: described('IDs of machines', stringArray) }),
-    v.strictObject({ remove: described('Names of units', stringArray) }),
+    v.strictObject({ drain: withOpenApiDescription('IDs of machines', stringArray) }),
+    v.strictObject({ lose: withOpenApiDescription('IDs of machines', stringArray) }),
+    v.strictObject({ remove: withOpenApiDescription('Names of units', stringArray) }),
   ],
   'expect an object with a list under one of "drain", "lose" and "remove"',
 )
 
 /** Extension: a change to try out: drain or lose machines (by full ID), or remove units (by name). */
-export type WhatIfQuestion = ValueOf<typeof whatIfQuestion>
+export type WhatIfQuestion = DecodedValue<typeof whatIfQuestion>
 
 export const whatIfResult = object({
   moves: v.array(object({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
-  placed: described('Units that wait now and would be placed', stringArray),
-  unplaced: described(
+  placed: withOpenApiDescription('Units that wait now and would be placed', stringArray),
+  unplaced: withOpenApiDescription(
     'Units that would fit nowhere; the first 200 have the reason',
     v.array(object({ summary: stringArray, unit: v.string() })),
   ),
 })
 
 /** Extension: the units that the engine would move, place or leave unplaced after a change. */
-export type WhatIfResult = ValueOf<typeof whatIfResult>
+export type WhatIfResult = DecodedValue<typeof whatIfResult>
 
 const wrapped = <const Key extends string, Value>(key: Key, schema: Schema<Value>) =>
-  converted(
+  withWireConversion(
     schema,
-    (value) => ({ [key]: value }) as Record<Key, ValueOf<Schema<Value>>>,
+    (value) => ({ [key]: value }) as Record<Key, DecodedValue<Schema<Value>>>,
     (event) => event[key],
   )
 
@@ -410,14 +468,14 @@ export const watchEventSchemas = {
   unit: wrapped('unit', unit),
   'unit-gone': object({ name: v.string() }),
   state: wrapped('state', unitState),
-  'state-gone': object({ machineId: wireField('machineID', v.string()), name: v.string() }),
+  'state-gone': object({ machineId: withWireName('machineID', v.string()), name: v.string() }),
   machine: wrapped('machine', machine),
-  'machine-gone': object({ machineId: wireField('id', v.string()) }),
+  'machine-gone': object({ machineId: withWireName('id', v.string()) }),
   /** The events so far add up to the cluster at one revision of the store. */
   synced: object({}),
 }
 
 /** An event that the daemon sends. */
 export type ServerEvent = {
-  [Kind in keyof typeof watchEventSchemas]: { readonly kind: Kind } & ValueOf<(typeof watchEventSchemas)[Kind]>
+  [Kind in keyof typeof watchEventSchemas]: { readonly kind: Kind } & DecodedValue<(typeof watchEventSchemas)[Kind]>
 }[keyof typeof watchEventSchemas]

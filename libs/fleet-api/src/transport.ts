@@ -13,7 +13,7 @@ export type FleetRequest = {
   readonly signal?: AbortSignal | undefined
 }
 
-export type FleetAnswer = {
+export type FleetResponse = {
   readonly status: number
   readonly body: string
   /** The body as it arrives, if the request had `isStream`. Throws like the transport itself. */
@@ -27,4 +27,4 @@ export type FleetAnswer = {
  *
  * @throws FleetApiError `fleet-api/unreachable`, `fleet-api/timeout`, `fleet-api/invalid-answer`, `fleet-api/aborted`
  */
-export type FleetTransport = (request: FleetRequest) => Promise<FleetAnswer>
+export type FleetTransport = (request: FleetRequest) => Promise<FleetResponse>

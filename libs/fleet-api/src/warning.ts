@@ -4,7 +4,7 @@
  */
 
 /** The header's value: `299 fleetd "TEXT"`, ASCII only. */
-export function encodeWarning(text: string): string {
+export function encodeWarningHeader(text: string): string {
   const ascii = JSON.stringify(text.slice(0, 1000)).replace(
     /[^\x20-\x7e]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
@@ -16,5 +16,5 @@ export function encodeWarning(text: string): string {
 const warningText = /(?:^|, )299 \S+ ("(?:[^"\\\0-\x1f]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*")/g
 
 /** Extracts the texts from a header value, which may hold several warnings. Other codes and malformed ones are skipped. */
-export const decodeWarnings = (value: string): readonly string[] =>
+export const decodeWarningHeader = (value: string): readonly string[] =>
   Array.from(value.matchAll(warningText), ([, quoted = '']) => String(JSON.parse(quoted)))

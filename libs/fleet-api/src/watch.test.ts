@@ -1,6 +1,6 @@
 import { serve } from '@cluster/http'
 import { describe, expect, it } from 'vitest'
-import { fetchFleet } from './browser.ts'
+import { createFetchFleetClient } from './browser.ts'
 import type { FleetClient, FleetClientOptions } from './client.ts'
 import { connectFleet } from './connect.ts'
 
@@ -9,7 +9,7 @@ const message = (event: string, id: string, data = '{}'): string => `event: ${ev
 
 describe.each<[string, (url: string) => FleetClient]>([
   ['Node', (endpoint) => connectFleet({ endpoint, ...options })],
-  ['a browser', (url) => fetchFleet({ url, ...options })],
+  ['a browser', (url) => createFetchFleetClient({ url, ...options })],
 ])('watch in %s', (_, connect) => {
   /** Watches a server that gives these replies in turn, each an event stream or a status. */
   async function watch(replies: readonly (string | number)[]) {

@@ -13,14 +13,16 @@ export type Schema<Value = unknown> = v.GenericSchema<unknown, Value>
 type DeepReadonly<Value> = Value extends object ? { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> } : Value
 
 /** The type that a schema decodes to and encodes from. */
-export type ValueOf<Of> = Of extends Schema ? DeepReadonly<v.InferOutput<Of>> : undefined
+export type DecodedValue<Of> = Of extends Schema ? DeepReadonly<v.InferOutput<Of>> : undefined
 
 type Fields = Readonly<Record<string, Schema>>
-type OptionalKey<Of extends Fields> = { [Key in keyof Of]: undefined extends ValueOf<Of[Key]> ? Key : never }[keyof Of]
+type OptionalKey<Of extends Fields> = {
+  [Key in keyof Of]: undefined extends DecodedValue<Of[Key]> ? Key : never
+}[keyof Of]
 type Flatten<Value> = { [Key in keyof Value]: Value[Key] } & {}
 type ObjectOf<Of extends Fields> = Flatten<
-  { readonly [Key in Exclude<keyof Of, OptionalKey<Of>>]: ValueOf<Of[Key]> } & {
-    readonly [Key in OptionalKey<Of>]?: ValueOf<Of[Key]>
+  { readonly [Key in Exclude<keyof Of, OptionalKey<Of>>]: DecodedValue<Of[Key]> } & {
+    readonly [Key in OptionalKey<Of>]?: DecodedValue<Of[Key]>
   }
 >
 
@@ -33,7 +35,7 @@ type Encodable = Schema & {
   readonly item?: Schema
 }
 
-/** A JSON object whose fields may be {@link wireField}. `message` is the error for a missing field or another type. */
+/** A JSON object whose fields may be {@link withWireName}. `message` is the error for a missing field or another type. */
 export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
   const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
     key,
@@ -65,10 +67,10 @@ export function object<const Of extends Fields>(fields: Of, message?: string): S
 }
 
 /** A field of an {@link object} that has another name on the wire. */
-export const wireField = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
+export const withWireName = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
 
 /** Adds the description that the OpenAPI document shows. Like `v.pipe`, but decoding skips the extra step. */
-export function described<Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> {
+export function withOpenApiDescription<Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> {
   // The description goes first, because the JSON Schema of a pipe's input ends at its first transformation.
   const [base, ...actions] = stepsOf(schema)
   return Object.assign({ ...schema }, { pipe: [base, v.description(text), ...actions] })
@@ -78,14 +80,14 @@ const stepsOf = (step: object): readonly object[] =>
   'pipe' in step && Array.isArray(step.pipe) ? step.pipe.flatMap(stepsOf) : [step]
 
 /** Wraps a schema with conversions in both directions, for a value that has another shape in code than in the JSON. */
-export function converted<Of extends Schema, Value>(
+export function withWireConversion<Of extends Schema, Value>(
   schema: Of,
-  fromWire: (wire: ValueOf<Of>) => Value,
-  toWire: (value: Value) => ValueOf<Of>,
+  fromWire: (wire: DecodedValue<Of>) => Value,
+  toWire: (value: Value) => DecodedValue<Of>,
 ): Schema<Value> {
   const decoding = v.pipe(
     schema,
-    v.transform((wire) => fromWire(wire as ValueOf<Of>)),
+    v.transform((wire) => fromWire(wire as DecodedValue<Of>)),
   )
   const encodeWire = encoderOf(schema)
   const encodeValue = (value: Value): unknown => {
@@ -96,15 +98,19 @@ export function converted<Of extends Schema, Value>(
 }
 
 /** The schema of a JSON object with one field, which decodes to just that field's value. */
-export const singleField = <Of extends Schema>(key: string, schema: Of, message?: string): Schema<ValueOf<Of>> =>
-  converted(
+export const singleFieldObject = <Of extends Schema>(
+  key: string,
+  schema: Of,
+  message?: string,
+): Schema<DecodedValue<Of>> =>
+  withWireConversion(
     object<Fields>({ [key]: schema }, message),
-    (wire) => wire[key] as ValueOf<Of>,
+    (wire) => wire[key] as DecodedValue<Of>,
     (value) => ({ [key]: value }),
   )
 
 /** The JSON form of a value. A union is written unchanged, so it must not contain renamed fields. */
-export const encode = <Of extends Schema>(schema: Of, value: ValueOf<Of>): JsonValue =>
+export const encode = <Of extends Schema>(schema: Of, value: DecodedValue<Of>): JsonValue =>
   encoderOf(schema)(value) as JsonValue
 
 type Encoder = (value: unknown) => unknown
@@ -131,13 +137,13 @@ const isZeroValue = (value: unknown): boolean =>
     : !value
 
 /** The decoded value, or the first problem: the schema's own message, or valibot's with the path of the field. */
-export function decode<Of extends Schema>(schema: Of, json: unknown): Result<ValueOf<Of>, string> {
+export function decode<Of extends Schema>(schema: Of, json: unknown): Result<DecodedValue<Of>, string> {
   // valibot accepts an array as an object without fields, which would read as an empty page.
   if (Array.isArray(json) && schema.type === 'object') {
     return err('the body: Invalid type: Expected Object but received Array')
   }
   const parsed = v.safeParse(schema, json, { abortEarly: true })
-  if (parsed.success) return ok(parsed.output as ValueOf<Of>)
+  if (parsed.success) return ok(parsed.output as DecodedValue<Of>)
   const [issue] = parsed.issues
   if (!issue.message.startsWith('Invalid ')) return err(issue.message)
   const path = v.getDotPath(issue)

@@ -1,13 +1,13 @@
 /** The errors that the methods of `FleetOps` reject with, and which events they come from. */
 
-import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
+import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
 import { ClusterError, type ClusterErrorOptions } from '@cluster/prelude'
 import type { DrainEvent } from './cluster/drain.ts'
 import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import type { SubmissionError } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
 import type { PendingUnit } from './wait/poll-units.ts'
-import { primaryState, unitReasonOf } from './wait/unit-status.ts'
+import { deriveUnitFailureReason, primaryUnitState } from './wait/unit-status.ts'
 
 export type FleetOpsErrorCode =
   /** The cluster has no such unit, template or machine. */
@@ -31,13 +31,13 @@ export type FleetOpsErrorCode =
 export class FleetOpsError extends ClusterError<FleetOpsErrorCode> {
   override readonly name = 'FleetOpsError'
   /** The agent's reason, with the unit file's line and the last log lines. */
-  readonly reason: UnitReason | undefined
+  readonly reason: UnitFailureReason | undefined
   readonly machineId: string | undefined
 
   constructor(
     code: FleetOpsErrorCode,
     message: string,
-    { reason, machineId, ...options }: ClusterErrorOptions & { reason?: UnitReason; machineId?: string } = {},
+    { reason, machineId, ...options }: ClusterErrorOptions & { reason?: UnitFailureReason; machineId?: string } = {},
   ) {
     super(code, message, options)
     this.reason = reason
@@ -58,14 +58,14 @@ export function submissionError(error: SubmissionError): FleetOpsError {
 }
 
 export function timeoutError({ name, status }: PendingUnit, verb: string): FleetOpsError {
-  const state = primaryState(status)
+  const state = primaryUnitState(status)
   if (state !== undefined) return stateError('fleet-ops/timeout', `${name} did not ${verb} in time`, state)
   return new FleetOpsError('fleet-ops/timeout', `${name} did not ${verb} in time: no machine has it`)
 }
 
 function stateError(code: FleetOpsErrorCode, what: string, state: FleetUnitState): FleetOpsError {
   const { machineId } = state
-  const reason = unitReasonOf(state)
+  const reason = deriveUnitFailureReason(state)
   const { text, line, hint, log = [] } = reason
   const details = [...(line === undefined ? [] : [line]), ...log].map((detail) => `\n  ${detail}`).join('')
   return new FleetOpsError(code, `${what} on ${machineId}: ${text}${details}`, { reason, machineId, hint })
@@ -74,7 +74,7 @@ function stateError(code: FleetOpsErrorCode, what: string, state: FleetUnitState
 const refused = (message: string, hint?: string) => new FleetOpsError('fleet-ops/refused', message, { hint })
 
 /** The error for an event that reports a failure; `undefined` for any other event. */
-export function errorOfEvent(event: SubmitEvent | RestartEvent | StopEvent | DrainEvent): unknown {
+export function failureEventToError(event: SubmitEvent | RestartEvent | StopEvent | DrainEvent): unknown {
   switch (event.kind) {
     case 'lookup-failed':
     case 'send-failed':

@@ -1,8 +1,8 @@
 /** The events that operations on units yield. `unit` is always the unit's name. */
-import type { FleetUnit, FleetUnitState, UnitOrder } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState, OneTimeUnitCommand } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
 import type { FleetSnapshot } from './cluster/read-snapshot.ts'
-import type { WhyAnswer } from './explain/why.ts'
+import type { PlacementDiagnosis } from './explain/why.ts'
 import type { UnitSource } from './files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './units/submission.ts'
 import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
@@ -47,13 +47,13 @@ export type StartEvent =
    * The unit is already in the requested state. `launched`: `load` was asked for, and leaves a launched unit running.
    */
   | UnitEvent<'already', { state: 'launched' | 'running' | 'loaded'; machineIds: readonly string[] }>
-  | UnitEvent<'order-refused', { order: UnitOrder['kind']; message: string }>
+  | UnitEvent<'order-refused', { order: OneTimeUnitCommand['kind']; message: string }>
   /** A machine with the original fleetd did not stop the unit in time for a restart. The unit was not started again. */
   | UnitEvent<'restart-stop-timed-out'>
   /** Another client stopped or destroyed the unit during the wait. */
   | UnitEvent<'withdrawn'>
   /** No machine can run the unit. For a global unit this does not count as a failure. */
-  | UnitEvent<'unschedulable', { isGlobal: boolean; answer: WhyAnswer; snapshot: FleetSnapshot }>
+  | UnitEvent<'unschedulable', { isGlobal: boolean; answer: PlacementDiagnosis; snapshot: FleetSnapshot }>
   /** Every machine that has the unit has a result, successful or not. */
   | UnitEvent<'start-finished', { results: readonly MachineStartResult[]; source: UnitSource }>
   /** The last event of a wait. The machines keep trying to start the units that timed out. */

@@ -1,13 +1,13 @@
 /** Callers can rely on the kinds and data of results, without parsing any message. */
-import type { UnitExplanation } from '@cluster/fleet-api/browser'
+import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { createSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './cluster/drain-progress.ts'
-import { consequencesOf } from './explain/consequences.ts'
+import { predictPlacementImpact } from './explain/consequences.ts'
 import { planWhatIf, type WhatIfQuestion } from './explain/what-if.ts'
-import { explainIfStarted, explainStoredUnit } from './explain/why.ts'
-import type { FoundFile } from './files/unit-argument.ts'
+import { explainStoredUnit, predictUnitPlacement } from './explain/why.ts'
+import type { FileReadResult } from './files/unit-argument.ts'
 import { planSubmission, type SubmissionInput } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
 
@@ -25,7 +25,7 @@ const db = {
 const web = { name: 'web.service', options: [], targetState: 'launched', machineId: 'm1' }
 
 describe('results do not depend on the wording of messages', () => {
-  const told: UnitExplanation = {
+  const told: PlacementExplanation = {
     unit: 'db.service',
     situation: 'placed',
     summary: ['auf m1'],
@@ -52,8 +52,8 @@ describe('results do not depend on the wording of messages', () => {
     expect(remedies).toBeUndefined()
   })
 
-  const text = (content: string): FoundFile => ({ kind: 'text', text: content })
-  const submit = (name: string, file: FoundFile, more: Partial<SubmissionInput> = {}) =>
+  const text = (content: string): FileReadResult => ({ kind: 'text', text: content })
+  const submit = (name: string, file: FileReadResult, more: Partial<SubmissionInput> = {}) =>
     planSubmission({
       verb: 'start',
       replace: false,
@@ -113,7 +113,9 @@ describe('drain and what-if', () => {
     const planner = createPlanner(snapshot.state)
     const answerTo = (question: WhatIfQuestion) => {
       const plan = planWhatIf(question, planner, snapshot)
-      return plan.ok && plan.value.kind === 'changes' ? consequencesOf(planner, plan.value, snapshot) : undefined
+      return plan.ok && plan.value.kind === 'changes'
+        ? predictPlacementImpact(planner, plan.value, snapshot)
+        : undefined
     }
     expect(answerTo({ kind: 'add-machine', count: 1, metadata: { disk: 'ssd' } })).toMatchObject({
       moves: [
@@ -131,7 +133,7 @@ describe('drain and what-if', () => {
     const socket = { name: 'db.socket', options: [], targetState: 'launched', machineId: 'm1' }
     const file = { ...socket, machineId: undefined }
     const source = { file: 'db.socket', text: '[Socket]\nListenStream=1\n' }
-    const why = explainIfStarted('db.socket', [], createSnapshot([db], machines), source)
+    const why = predictUnitPlacement('db.socket', [], createSnapshot([db], machines), source)
     expect(why.reasons.map(({ machineId, fits, rule }) => [machineId, fits, rule])).toEqual([
       ['m1', true, 'fits'],
       ['m2', false, 'peer-missing'],
@@ -146,7 +148,7 @@ describe('drain and what-if', () => {
         kind === 'add' ? { kind, units: [argument], files } : { kind, units: ['db.service'] }
       const plan = planWhatIf(question, planner, snapshot)
       if (!plan.ok || plan.value.kind !== 'changes') throw new Error('no answer')
-      const { moves, unplaced } = consequencesOf(planner, plan.value, snapshot)
+      const { moves, unplaced } = predictPlacementImpact(planner, plan.value, snapshot)
       return [moves.map(({ unit, to }) => `${unit} ${to}`).sort(), unplaced.map(({ unit }) => unit)]
     }
     expect(movesFor([socket], 'add')).toEqual([['db.service m2', 'db.socket m2'], []])

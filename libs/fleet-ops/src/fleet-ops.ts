@@ -1,23 +1,28 @@
 /** The operations as promises: each resolves when the cluster has confirmed the change, or rejects with the reason. */
 
-import { type FleetClient, type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
+import {
+  catchUnsupportedRoute,
+  type FleetClient,
+  type FleetUnit,
+  type FleetUnitState,
+} from '@cluster/fleet-api/browser'
 import { assert, type Clock } from '@cluster/prelude'
 import { createPlanner } from '@cluster/scheduler'
-import { defaultFleetSuffix, hashOptions } from '@cluster/unit-file'
+import { hashOptions, withDefaultServiceSuffix } from '@cluster/unit-file'
 import { isGlobal } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainResult, drain } from './cluster/drain.ts'
 import { readSnapshot } from './cluster/read-snapshot.ts'
 import { type ClusterStatus, readClusterStatus } from './cluster/status.ts'
 import type { OpsContext } from './context.ts'
-import { errorOfEvent, FleetOpsError, notFoundError, submissionError, timeoutError } from './errors.ts'
+import { FleetOpsError, failureEventToError, notFoundError, submissionError, timeoutError } from './errors.ts'
 import type { Operation, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
-import { type Consequences, consequencesOf } from './explain/consequences.ts'
+import { type PlacementImpact, predictPlacementImpact } from './explain/consequences.ts'
 import { explainUnit } from './explain/explain-unit.ts'
 import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './explain/what-if.ts'
-import type { WhyAnswer } from './explain/why.ts'
-import { memoryFiles } from './files/read-unit-files.ts'
-import { isPattern } from './files/unit-argument.ts'
-import { storedSource } from './files/unit-source.ts'
+import type { PlacementDiagnosis } from './explain/why.ts'
+import { createMemoryFileReader } from './files/read-unit-files.ts'
+import { isGlobPattern } from './files/unit-argument.ts'
+import { storedUnitSource } from './files/unit-source.ts'
 import { restartUnits } from './units/restart.ts'
 import { activateUnits } from './units/start.ts'
 import { stopUnits } from './units/stop.ts'
@@ -64,12 +69,12 @@ export type FleetOps = {
   readonly drain: (machineIds: readonly string[], options?: CallOptions) => Promise<DrainResult>
   readonly status: (options?: Pick<CallOptions, 'signal'>) => Promise<ClusterStatus>
   /** Explains where a stored unit runs, or why it cannot be scheduled and which changes would help. */
-  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<WhyAnswer>
+  readonly why: (name: string, options?: Pick<CallOptions, 'signal'>) => Promise<PlacementDiagnosis>
   /** Predicts the moves that a change would cause, without making it. */
   readonly whatIf: (
     question: Exclude<WhatIfQuestion, { kind: 'lose-sets' }>,
     options?: Pick<CallOptions, 'signal'>,
-  ) => Promise<Consequences>
+  ) => Promise<PlacementImpact>
 }
 
 const defaultTimeoutMs = 300_000
@@ -78,7 +83,7 @@ const defaultTimeoutMs = 300_000
 export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?: Clock } = {}): FleetOps {
   const callOf = (name: string, { signal, timeoutMs = defaultTimeoutMs, onEvent }: CallOptions = {}): Call => ({
     context: { fleet, clock, signal },
-    name: defaultFleetSuffix(name),
+    name: withDefaultServiceSuffix(name),
     timeoutMs,
     onEvent,
   })
@@ -103,7 +108,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const unknown = machineIds.find((id) => !snapshot.machines.has(id))
       if (unknown !== undefined)
         throw new FleetOpsError('fleet-ops/not-found', `machine ${unknown} is not up`, { hint: 'give its full ID' })
-      if ((await orUnsupported(fleet.listCordons(signal))) === 'unsupported')
+      if ((await catchUnsupportedRoute(fleet.listCordons(signal))) === 'unsupported')
         throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
       if (result.isOver) return result
@@ -113,7 +118,11 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
     async why(typed, options) {
       const { context, name } = callOf(typed, options)
-      const found = await explainUnit(context, { name, path: name, typed, otherPaths: [] }, memoryFiles(new Map()))
+      const found = await explainUnit(
+        context,
+        { name, path: name, typed, otherPaths: [] },
+        createMemoryFileReader(new Map()),
+      )
       if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionError(found.error)
       return found.value.answer
     },
@@ -123,7 +132,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const plan = planWhatIf(question, planner, snapshot)
       if (!plan.ok) throw new FleetOpsError('fleet-ops/refused', whatIfErrorLines(plan.error, () => []).join(' '))
       assert(plan.value.kind === 'changes', 'only lose-sets plans sets of machines')
-      return consequencesOf(planner, plan.value, snapshot)
+      return predictPlacementImpact(planner, plan.value, snapshot)
     },
   }
 }
@@ -139,7 +148,7 @@ type Call = {
 async function complete(call: Call, operation: (call: Call) => Operation<FleetOpsEvent>): Promise<void> {
   const isDone = await runOperation(operation(call), (event) => {
     call.onEvent?.(event)
-    const error = errorOfEvent(event)
+    const error = failureEventToError(event)
     if (error !== undefined) throw error
   })
   assert(isDone, `an operation on ${call.name} yields the reason of its failure`)
@@ -153,9 +162,9 @@ async function getUnit({ context: { fleet, signal }, name }: Call): Promise<Flee
 
 function submitText({ context, name }: Call, verb: 'submit' | 'start', text: string | undefined) {
   // `submitUnits` takes paths and patterns, too; here they would select other units than the caller named.
-  if (isPattern(name) || name.includes('/'))
+  if (isGlobPattern(name) || name.includes('/'))
     throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
-  const files = memoryFiles(new Map(text === undefined ? [] : [[name, text]]))
+  const files = createMemoryFileReader(new Map(text === undefined ? [] : [[name, text]]))
   return submitUnits(context, { verb, args: [name], files, replace: text !== undefined })
 }
 
@@ -190,7 +199,13 @@ async function* waitFor(call: Call, condition: WaitCondition): Operation<FleetOp
   if (condition !== 'running') return true
   const unit = await getUnit(call)
   const { options } = unit
-  const starting = { name, options, isGlobal: isGlobal(name, options), source: storedSource(unit), statesBefore: [] }
+  const starting = {
+    name,
+    options,
+    isGlobal: isGlobal(name, options),
+    source: storedUnitSource(unit),
+    statesBefore: [],
+  }
   const wait = { targetState: 'launched', timeoutMs } as const
   return yield* waitForStart(context, [{ ...starting, expectedHash: hashOptions(options) }], wait)
 }

@@ -2,5 +2,5 @@
  * podman's Quadlet files as arguments of operations. A separate entry, because it loads the Quadlet translator.
  * @packageDocumentation
  */
-export { isQuadletFile, quadletFindings } from './files/quadlet-findings.ts'
-export { type QuadletArguments, type QuadletUse, unitsForQuadlet } from './files/quadlet-units.ts'
+export { isQuadletFile, lintQuadletFiles } from './files/quadlet-findings.ts'
+export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from './files/quadlet-units.ts'

@@ -1,5 +1,5 @@
 /** The promises against real engines, agents and the real API, in virtual time. */
-import { clusterChanges, createFleetOps, type FleetOpsEvent } from '@cluster/fleet-ops'
+import { createFleetOps, type FleetOpsEvent, watchClusterChanges } from '@cluster/fleet-ops'
 import { createTestCluster } from '@cluster/testing'
 import { hashOptions } from '@cluster/unit-file'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -111,10 +111,10 @@ it('drain makes the moves that whatIf predicts, and status reports the drained m
   expect((await wait(fleet.status())).problems).toMatchObject([{ kind: 'machine', about: machineId }])
 })
 
-it('clusterChanges yields after a change, and does not poll a quiet cluster', async () => {
+it('watchClusterChanges yields after a change, and does not poll a quiet cluster', async () => {
   const { cluster, wait } = await setUp()
   const { clock, client } = cluster
-  const changes = clusterChanges({ fleet: client, clock })
+  const changes = watchClusterChanges({ fleet: client, clock })
   const msUntilNext = async (): Promise<number> => {
     const startMs = clock.monotonicMs()
     return await wait(changes.next().then(() => clock.monotonicMs() - startMs))

@@ -1,7 +1,7 @@
 import { createFleetOps, FleetOpsError } from '@cluster/fleet-ops'
 import { createTestCluster } from '@cluster/testing'
 
-// With a real cluster: createFleetOps(connectFleet({ endpoint })), or fetchFleet() in a web page.
+// With a real cluster: createFleetOps(connectFleet({ endpoint })), or createFetchFleetClient() in a web page.
 const cluster = await createTestCluster({ machines: 3 })
 const fleet = createFleetOps(cluster.client, { clock: cluster.clock })
 

@@ -3,13 +3,13 @@
 import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
-import type { BrakePolicy, Policy } from '@cluster/scheduler'
+import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
 import type { Checkpointer } from './agent/checkpoint.ts'
-import type { MachineBoot } from './agent/ended-runs.ts'
+import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { Registration } from './agent/registration.ts'
-import type { RuntimeCache } from './agent/runtime-cache.ts'
-import type { OwnMachineInput } from './agent/target.ts'
+import type { SystemdStateCache } from './agent/runtime-cache.ts'
+import type { LocalMachineIdentity } from './agent/target.ts'
 import type { FleetEvents } from './events.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
@@ -46,7 +46,7 @@ export type FleetConfig = {
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
-  readonly brake?: BrakePolicy | 'off' | undefined
+  readonly brake?: RescheduleBrakePolicy | 'off' | undefined
   /**
    * Whether fleetd stops all units when it exits. By default they keep running, so that a restart of fleetd disturbs
    * nothing.
@@ -63,8 +63,8 @@ export type ControllerConfig = {
 export type ControllerContext = {
   readonly config: ControllerConfig
   /** This machine. Its metadata can change at run time. */
-  readonly machine: () => OwnMachineInput & { readonly bootId: string }
-  readonly here: MachineBoot
+  readonly machine: () => LocalMachineIdentity & { readonly bootId: string }
+  readonly here: MachineAndBootId
   readonly policy: Policy
   readonly kv: Kv
   readonly keyspace: Keyspace
@@ -73,7 +73,7 @@ export type ControllerContext = {
   readonly health: StoreHealth
   readonly registration: Registration
   readonly units: UnitManager
-  readonly runtimeCache: RuntimeCache
+  readonly runtimeCache: SystemdStateCache
   readonly checkpointer: Checkpointer
   readonly events: FleetEvents
   readonly clock: Clock

@@ -1,6 +1,6 @@
 /** Log lines and metrics of the service: one function per event. */
 
-import { createStoreLog } from '@cluster/kv'
+import { createStoreOutageLog } from '@cluster/kv'
 import {
   type Clock,
   createLogLimiter,
@@ -10,7 +10,7 @@ import {
   type Logger,
   type Meter,
 } from '@cluster/prelude'
-import type { ClusterTask, MachineTask } from '@cluster/scheduler'
+import type { EngineTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 export type FleetEvents = ReturnType<typeof createFleetEvents>
@@ -48,7 +48,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     tally.flush()
   }
 
-  const store = createStoreLog(log, clock, 'units keep running')
+  const store = createStoreOutageLog(log, clock, 'units keep running')
 
   /** The last failure of each unit, so that a retry that fails in the same way is not logged again. */
   const failures = new Map<string, string>()
@@ -129,12 +129,12 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       brakeUnits.set(0)
       log.info('the brake holds no longer', fields)
     },
-    engineTask(task: ClusterTask): void {
+    engineTask(task: EngineTask): void {
       tasks.add({ type: task.kind })
       const { unit, machine, reason } = task
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
     },
-    engineTaskConflicted(task: ClusterTask): void {
+    engineTaskConflicted(task: EngineTask): void {
       taskFailures.add({ type: task.kind })
       roundFailures.add({ type: 'schedule' })
       log.info('somebody else changed the unit, deciding anew', { unit: task.unit, task: task.kind })

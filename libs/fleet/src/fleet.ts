@@ -8,11 +8,11 @@ import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { UnitManager } from '@cluster/unit-manager'
-import { createVolatileRecordStore, openCheckpointer, type RecordStore } from './agent/checkpoint.ts'
+import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
 import { createRegistration } from './agent/registration.ts'
-import { createRuntimeCache } from './agent/runtime-cache.ts'
-import { createRegistryLogins } from './api/access.ts'
+import { createSystemdStateCache } from './agent/runtime-cache.ts'
+import { createRegistryLoginLimiter } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import { type ApiOptions, createApi, pathsServedWithoutStore } from './api/router.ts'
 import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
@@ -47,7 +47,7 @@ export type FleetOptions = Pick<ApiOptions, 'certificates' | 'store' | 'audit' |
   readonly config?: FleetConfig | undefined
   readonly policy?: Policy | undefined
   /** Storage for the checkpoint, which must survive a crash of the process. Default: memory only. */
-  readonly records?: RecordStore | undefined
+  readonly records?: CheckpointStorage | undefined
   /**
    * Called at shutdown. If it resolves to `true`, the machine key stays for 20 s so that fleetd can restart. Default:
    * `false`.
@@ -138,7 +138,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
   const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
-  const runtimeCache = createRuntimeCache(units, clock, runtimeCacheMaxAgeMs)
+  const runtimeCache = createSystemdStateCache(units, clock, runtimeCacheMaxAgeMs)
   /**
    * Lists the loaded units, retrying until systemd answers. With `agent_view = slice`, an omitted one would be
    * unloaded.
@@ -160,7 +160,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
   const here = { machine: id, bootId }
-  const checkpointer = await openCheckpointer(options.records ?? createVolatileRecordStore(), here, log)
+  const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const registration = createRegistration({
     ...shared,
     machine: () => {
@@ -195,7 +195,7 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
     nowMs: clock.nowMs,
     feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
     logs: readLog && createRemoteLogs(context, readLog),
-    logins: createRegistryLogins(registry, clock),
+    logins: createRegistryLoginLimiter(registry, clock),
     agent: config.isAgent ? here.machine : undefined,
     isServing: registration.isCurrent,
     trouble: registration.lastError,

@@ -4,7 +4,7 @@
  * writes the state of a cluster in its store.
  * @packageDocumentation
  */
-export type { RecordStore } from './agent/checkpoint.ts'
+export type { CheckpointStorage } from './agent/checkpoint.ts'
 export { type AuditEntry, isAccessDenied } from './api/access.ts'
 export type { ListCertificates, StoreMembers } from './api/context.ts'
 export type { FleetConfig } from './controller.ts'
@@ -18,16 +18,16 @@ export { createRegistry, type Registry } from './registry/registry.ts'
 
 // For fleetd, fleetctl, kvctl and the benches.
 
-export { checkListener } from './api/check-listener.ts'
+export { assertLocalListener } from './api/check-listener.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { createIncrementalPlan } from './engine/incremental-plan.ts'
 export {
   type CopyResult,
   copyState,
-  type FinishResult,
+  type FinishMigrationResult,
   finishMigration,
-  type Migration,
+  type StoreMigrationOptions,
   switchStore,
 } from './migration/migrate-store.ts'
 export { registryLimits } from './registry/stored-value.ts'
-export { createViewReader } from './registry/view-reader.ts'
+export { createClusterViewReader } from './registry/view-reader.ts'

@@ -4,18 +4,18 @@
  * data.
  */
 
-import { type FollowUpdate, type FollowView, follow, type Key, type Kv, type KvEntry, type Revision } from '@cluster/kv'
+import { type FollowUpdate, follow, type Key, type Kv, type KvEntry, type PrefixView, type Revision } from '@cluster/kv'
 import { type Clock, createLogLimiter, type LogFields, type Logger, type Random } from '@cluster/prelude'
-import { createMachineLosses } from './engine/machine-losses.ts'
+import { createMachineLossDetector } from './engine/machine-losses.ts'
 import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
-import { followSlice } from './registry/follow-slice.ts'
+import { followMachineKeys } from './registry/follow-slice.ts'
 import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
-import { type ChangedNames, createViewReader } from './registry/view-reader.ts'
+import { type ChangedUnitsAndMachines, createClusterViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
 import { runSync, runYielding } from './yielding.ts'
 
-export type RegistryChange = ChangedNames & {
+export type RegistryChange = ChangedUnitsAndMachines & {
   /** The keys that were created, deleted or changed, in no particular order. */
   readonly keys: readonly ParsedKey[]
   /** Whether the whole registry was read again, so that events may have been missed. */
@@ -46,8 +46,8 @@ const readAtOnceMax = 128
 
 export function createObservedCluster(options: ObservedClusterOptions) {
   const { kv, keyspace, machine, health, events, clock, random, log, stallTimeoutMs, loadedUnits } = options
-  const reader = createViewReader(keyspace)
-  const losses = createMachineLosses(options.losses)
+  const reader = createClusterViewReader(keyspace)
+  const losses = createMachineLossDetector(options.losses)
   const listeners: ((change: RegistryChange) => void)[] = []
   let view: ClusterView | undefined
   /** The revision that the watch has reached; `undefined` during an outage or a resync. */
@@ -69,13 +69,13 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     }
   }
 
-  const read = async ({ resync, changedKeys, entries, revision }: FollowView): Promise<ClusterView> => {
+  const read = async ({ resync, changedKeys, entries, revision }: PrefixView): Promise<ClusterView> => {
     if (resync) return await runYielding(reader.readYielding(entries.values(), revision))
     const reading = reader.updateYielding(changedKeys, entries, revision)
     return changedKeys.size > readAtOnceMax ? await runYielding(reading) : runSync(reading)
   }
 
-  const take = async (update: FollowView): Promise<void> => {
+  const take = async (update: PrefixView): Promise<void> => {
     const { entries, revision, changedKeys, expiredKeys, resync } = update
     const nowMs = clock.monotonicMs()
     heardAtMs = nowMs
@@ -152,7 +152,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
       const updates =
         loadedUnits === undefined
           ? follow(kv, keyspace.prefix, following)
-          : followSlice(kv, keyspace, { ...following, machine, loadedUnits: () => loadedUnits(both) })
+          : followMachineKeys(kv, keyspace, { ...following, machine, loadedUnits: () => loadedUnits(both) })
       for await (const update of updates) await handle(update)
     } finally {
       session.abort()
@@ -177,7 +177,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
       unseen ??= { revision, sinceMs: clock.monotonicMs() }
     },
     /** Monotonic time of the last update from the watch. */
-    // A slice's watch is silent while nothing changes, and does not see this machine's writes. `followSlice` has its
+    // A slice's watch is silent while nothing changes, and does not see this machine's writes. `followMachineKeys` has its
     // own periodic resync.
     heardAtMs: (): number => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
     /** Watches the registry until the signal fires. */

@@ -10,7 +10,13 @@ import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import type { ControllerContext } from './controller.ts'
 import { FleetError } from './errors.ts'
-import { absentIfInvalid, anyCaseObject, countField, lineField, parseStored } from './registry/stored-value.ts'
+import {
+  absentIfInvalid,
+  caseInsensitiveObjectSchema,
+  nonNegativeIntegerSchema,
+  parseStoredJson,
+  sanitizedLineSchema,
+} from './registry/stored-value.ts'
 
 export type LogQuery = {
   readonly unit: string
@@ -41,19 +47,23 @@ const answersAtOnceMax = 8
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
 
-const querySchema = anyCaseObject({ unit: lineField, lines: countField, afterMs: absentIfInvalid(v.number()) })
+const querySchema = caseInsensitiveObjectSchema({
+  unit: sanitizedLineSchema,
+  lines: nonNegativeIntegerSchema,
+  afterMs: absentIfInvalid(v.number()),
+})
 
 const logLineSchema = v.object({
   timeMs: v.fallback(v.number(), 0),
   message: v.fallback(v.string(), ''),
-  program: v.optional(lineField),
-  pid: v.optional(countField),
-  priority: v.optional(countField),
+  program: v.optional(sanitizedLineSchema),
+  pid: v.optional(nonNegativeIntegerSchema),
+  priority: v.optional(nonNegativeIntegerSchema),
 })
 /** The reply is untrusted, like every value in the store. */
-const answerSchema = anyCaseObject({
+const answerSchema = caseInsensitiveObjectSchema({
   lines: absentIfInvalid(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
-  problem: lineField,
+  problem: sanitizedLineSchema,
 })
 
 /** Serves other machines' requests for the logs of this one, and makes such requests. */
@@ -79,7 +89,7 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
   /** Replies to another machine's request. */
   const answer = async (id: string): Promise<void> => {
     const question = await kv.get(keyspace.logQuestion(machine, id))
-    const query = parseStored(querySchema, question?.value ?? '')
+    const query = parseStoredJson(querySchema, question?.value ?? '')
     if (!query.ok) return
     const value = await readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }).then(
       (found) => JSON.stringify({ lines: found }),
@@ -128,7 +138,7 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
 }
 
 function readAnswer(value: string, unit: string, machine: string): readonly FleetLogLine[] {
-  const answer = parseStored(answerSchema, value)
+  const answer = parseStoredJson(answerSchema, value)
   if (answer.ok && answer.value.lines !== undefined) return answer.value.lines
   throw cannotRead(unit, machine, answer.ok ? answer.value.problem : answer.error.message)
 }

@@ -2,10 +2,10 @@
 import { yieldToEventLoop } from '@cluster/prelude/system'
 
 /** A computation that yields every few milliseconds, and returns its result at the end. */
-export type Yielding<T> = Generator<undefined, T, undefined>
+export type YieldingComputation<T> = Generator<undefined, T, undefined>
 
 /** Runs the computation to its end without yielding. */
-export function runSync<T>(work: Yielding<T>): T {
+export function runSync<T>(work: YieldingComputation<T>): T {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
@@ -13,7 +13,7 @@ export function runSync<T>(work: Yielding<T>): T {
 }
 
 /** Runs the computation, and lets the event loop run at each yield. */
-export async function runYielding<T>(work: Yielding<T>): Promise<T> {
+export async function runYielding<T>(work: YieldingComputation<T>): Promise<T> {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
@@ -22,7 +22,11 @@ export async function runYielding<T>(work: Yielding<T>): Promise<T> {
 }
 
 /** Calls `act` for each item, and yields after every `size` items. */
-export function* forEachYielding<T>(items: Iterable<T>, size: number, act: (item: T) => void): Yielding<void> {
+export function* forEachYielding<T>(
+  items: Iterable<T>,
+  size: number,
+  act: (item: T) => void,
+): YieldingComputation<void> {
   let count = 0
   for (const item of items) {
     act(item)

@@ -1,5 +1,5 @@
 /** An honest agent needs no more than `agentRights`. If this fails after a new key was added, its declaration needs `agentMay`. */
-import { decideForAgent, type StoreRequest } from '@cluster/auth'
+import { authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
 import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
 import { service, startCluster } from '@cluster/testing/support/api-cluster'
@@ -10,7 +10,7 @@ import { agentRights, defaultPrefix as fleet } from '../src/index.ts'
 function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {
   const kv = store.connect()
   const judge = (request: StoreRequest, valueAt: (key: string) => string | undefined = () => undefined): void => {
-    const { kind, rule } = decideForAgent(agentRights, request, {
+    const { kind, rule } = authorizeAgentRequest(agentRights, request, {
       machine,
       fleet,
       overlay: '/net',

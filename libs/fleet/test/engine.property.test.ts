@@ -3,7 +3,7 @@ import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
-import { engineStateOf } from '../src/engine/incremental-plan.ts'
+import { schedulableClusterState } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
 const names = ['a@1.service', 'a@2.service', 'b.service', 'c.service', 'd.service', 'e.service']
@@ -69,7 +69,7 @@ it.each(Array.from({ length: sampleSize(6) }, (_, index) => index + 1))(
     await cluster.clock.advance(60_000)
     const view = await createRegistry(cluster.store, createKeyspace()).readView()
     expect(view.machines.size).toBe(4)
-    expect(planCluster(engineStateOf(view), defaultPolicy).tasks).toEqual([])
+    expect(planCluster(schedulableClusterState(view), defaultPolicy).tasks).toEqual([])
     // And what is placed runs where it is placed.
     for (const { name, machine, targetState, requirements } of view.units.values()) {
       if (requirements.global || targetState !== 'launched' || machine === undefined) continue

@@ -1,13 +1,13 @@
 /** What anybody who reaches the store may write below fleet's prefix, and what must not come of it. */
 import { setImmediate } from 'node:timers/promises'
 import { toRevision } from '@cluster/kv'
-import { visibleControls } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude'
 import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encodeMachine, encodeUnitState } from '../src/registry/codec.ts'
 import { createKeyspace } from '../src/registry/keyspace.ts'
-import { createViewReader } from '../src/registry/view-reader.ts'
+import { createClusterViewReader } from '../src/registry/view-reader.ts'
 
 let cluster: TestCluster
 beforeEach(async () => {
@@ -122,7 +122,7 @@ it('any stored value is read without an error or a control character', () => {
   })
   fc.assert(
     fc.property(fc.uniqueArray(entry, { selector: ({ key }) => key }), (entries) => {
-      const view = createViewReader(keyspace).read(entries, toRevision(1))
+      const view = createClusterViewReader(keyspace).read(entries, toRevision(1))
       const { machines, dynamicMetadata, cordons, brake, brakeRelease, states, orders, lease } = view
       const shown = [machines, dynamicMetadata, cordons, orders, ...states.values()].map((map) => [...map])
       const texts: string[] = []
@@ -130,7 +130,7 @@ it('any stored value is read without an error or a control character', () => {
         texts.push(name, typeof value === 'string' ? value : '')
         return value
       })
-      expect(texts.filter((text) => visibleControls(text) !== text)).toEqual([])
+      expect(texts.filter((text) => escapeControlCharacters(text) !== text)).toEqual([])
       expect(() => new Date(brake?.sinceMs ?? 0).toISOString()).not.toThrow()
     }),
   )

@@ -3,7 +3,14 @@ import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
 import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
-import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '../src/index.ts'
+import {
+  copyState,
+  createKeyspace,
+  defaultPrefix,
+  finishMigration,
+  type StoreMigrationOptions,
+  switchStore,
+} from '../src/index.ts'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {
@@ -13,7 +20,12 @@ afterEach(async () => {
 const lease = '/coreos.com/network/subnets/10.5.1.0-24'
 const units = ['a.service', 'b.service', 'c.service']
 
-async function start(): Promise<{ cluster: TestCluster; to: ModelKv; there: Migration; back: Migration }> {
+async function start(): Promise<{
+  cluster: TestCluster
+  to: ModelKv
+  there: StoreMigrationOptions
+  back: StoreMigrationOptions
+}> {
   const cluster = await startCluster()
   toStop.push(() => cluster[Symbol.asyncDispose]())
   const { clock, store: from } = cluster
@@ -219,8 +231,8 @@ function dyingAfter(requests: { left: number }, kv: Kv): Kv {
 it('a migration that is killed at any request and repeated has the same result', async () => {
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)
-  const finish = (migration: Migration): Promise<unknown> => finishMigration(migration, true)
-  const steps: readonly ((migration: Migration) => Promise<unknown>)[] = [copyState, switchStore, finish]
+  const finish = (migration: StoreMigrationOptions): Promise<unknown> => finishMigration(migration, true)
+  const steps: readonly ((migration: StoreMigrationOptions) => Promise<unknown>)[] = [copyState, switchStore, finish]
   for (const step of steps) {
     for (let count = 0, isKilled = true; isKilled; count++) {
       const requests = { left: count }

@@ -1,4 +1,4 @@
-import { hasTakenOrder, type UnitReport } from '@cluster/fleet-api'
+import { type AgentUnitReport, hasAgentAcceptedOrder } from '@cluster/fleet-api'
 import {
   type Answer,
   idOf,
@@ -69,9 +69,9 @@ describe('an order is carried out', () => {
     return String(json['id'])
   }
   /** What a machine reports of a unit. */
-  const reportOf = async (cluster: TestCluster, unit: string, index = 0): Promise<UnitReport> => {
+  const reportOf = async (cluster: TestCluster, unit: string, index = 0): Promise<AgentUnitReport> => {
     const answer = await cluster.ask('GET', `/fleet/v1/state?unitName=${unit}&machineID=${idOf(index)}`)
-    const { states = [] }: { states?: readonly { report?: UnitReport }[] } = answer.json
+    const { states = [] }: { states?: readonly { report?: AgentUnitReport }[] } = answer.json
     return states[0]?.report ?? {}
   }
   const livesOf = (cluster: TestCluster, unit: string) =>
@@ -149,10 +149,10 @@ describe('an order is carried out', () => {
     const id = idIn(await give(cluster, 'a.service', { kind: 'restart' }))
     // Longer than the order stands in the registry.
     await cluster.clock.advance(40_000)
-    expect(hasTakenOrder(await reportOf(cluster, 'a.service', 1), id)).toBe(false)
+    expect(hasAgentAcceptedOrder(await reportOf(cluster, 'a.service', 1), id)).toBe(false)
     cluster.machine(0).systemd.finishStop('a.service')
     await cluster.clock.advance(100)
-    expect(hasTakenOrder(await reportOf(cluster, 'a.service', 1), id)).toBe(true)
+    expect(hasAgentAcceptedOrder(await reportOf(cluster, 'a.service', 1), id)).toBe(true)
     expect(cluster.machine(1).systemd.calls().slice(-2)).toEqual(['reload', 'start a.service'])
   })
 
@@ -172,7 +172,7 @@ describe('an order is carried out', () => {
     for (const [index, id] of ids.entries()) {
       const machines = index < 2 ? [0, 1] : [index - 2]
       for (const machine of machines) {
-        expect(hasTakenOrder(await reportOf(cluster, 'g.service', machine), id)).toBe(true)
+        expect(hasAgentAcceptedOrder(await reportOf(cluster, 'g.service', machine), id)).toBe(true)
       }
     }
   })

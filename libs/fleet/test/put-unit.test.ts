@@ -1,5 +1,5 @@
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { optionsOf, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 
@@ -7,7 +7,7 @@ let cluster: TestCluster
 let client: FleetClient
 beforeAll(async () => {
   cluster = await startCluster({ size: 1 })
-  client = createFleetClient('test', handlerTransport(cluster.machine(0).fleet().api))
+  client = createFleetClient('test', createInProcessTransport(cluster.machine(0).fleet().api))
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

@@ -1,11 +1,11 @@
 /** The agent reports whether the latest start of a unit has succeeded. */
-import type { UnitReport } from '@cluster/fleet-api'
+import type { AgentUnitReport } from '@cluster/fleet-api'
 import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 
-async function reportAfter(cluster: TestCluster, ms: number): Promise<UnitReport> {
+async function reportAfter(cluster: TestCluster, ms: number): Promise<AgentUnitReport> {
   await cluster.clock.advance(ms)
-  const { report = {} }: { report?: UnitReport } = (await cluster.ask('GET', '/fleet/v1/state/a.service')).json
+  const { report = {} }: { report?: AgentUnitReport } = (await cluster.ask('GET', '/fleet/v1/state/a.service')).json
   return report
 }
 const startAfter = async (cluster: TestCluster, ms: number) => (await reportAfter(cluster, ms)).start

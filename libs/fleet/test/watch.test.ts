@@ -1,5 +1,5 @@
 import type { FleetEvent } from '@cluster/fleet-api'
-import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
 import { idOf, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -100,7 +100,7 @@ describe('the watch', () => {
 })
 
 describe('the client', () => {
-  const connect = () => createFleetClient('test', handlerTransport(cluster.machine(0).fleet().api))
+  const connect = () => createFleetClient('test', createInProcessTransport(cluster.machine(0).fleet().api))
 
   it('sees a new unit start, and sees it gone only when it is destroyed', async () => {
     const stop = new AbortController()

@@ -11,4 +11,9 @@ export {
   lockPathOf,
   readLockHolder,
 } from './lock-directory.ts'
-export { type AtomicWriteOptions, isTemporaryName, writeFileAtomic, writeFileAtomicSync } from './write-file-atomic.ts'
+export {
+  type AtomicWriteOptions,
+  isAtomicWriteTempName,
+  writeFileAtomic,
+  writeFileAtomicSync,
+} from './write-file-atomic.ts'

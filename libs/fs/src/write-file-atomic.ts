@@ -22,7 +22,7 @@ export type AtomicWriteOptions = {
 const temporaryPathFor = (path: string): string => join(dirname(path), `.${randomBytes(8).toString('hex')}.writing`)
 
 /** Whether a file name is that of a temporary file of `writeFileAtomic`. A crash can leave one behind. */
-export const isTemporaryName = (name: string): boolean => /^\.[0-9a-f]+\.writing$/.test(name)
+export const isAtomicWriteTempName = (name: string): boolean => /^\.[0-9a-f]+\.writing$/.test(name)
 
 /**
  * Writes a file so that readers see the old content or the new one, never a part. A symbolic link at `path` is

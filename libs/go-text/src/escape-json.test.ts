@@ -1,7 +1,7 @@
 import { byteStringOf } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { escapeGoJson, isPlainGoJson } from './escape-json.ts'
+import { escapeGoJson, needsNoJsonEscaping } from './escape-json.ts'
 
 const bytes = (...values: number[]): string => String.fromCharCode(...values)
 
@@ -41,7 +41,7 @@ describe('a byte string in JSON', () => {
   it('is plain exactly when nothing of it is escaped and it is ASCII', () => {
     fc.assert(
       fc.property(anyBytes, (given) => {
-        expect(isPlainGoJson(given)).toBe(escapeGoJson(given) === given && /^[\x00-\x7f]*$/.test(given))
+        expect(needsNoJsonEscaping(given)).toBe(escapeGoJson(given) === given && /^[\x00-\x7f]*$/.test(given))
       }),
     )
   })

@@ -1,10 +1,10 @@
 /** Escapes JSON strings exactly as Go's encoder does (docs/rules/etcd-v2.md §1.8). This is on the store's hot path. */
-import { type ByteString, pureLatin1, utf8SequenceLength } from '@cluster/prelude'
+import { type ByteString, portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude'
 
 const needsEscape = /[^ !#-%'-;=?-[\]-\x7f]/
 
 /** Whether a byte string needs no JSON escaping. Returns false for any non-ASCII byte, which needs UTF-8 validation. */
-export const isPlainGoJson = (bytes: ByteString): boolean => !needsEscape.test(bytes)
+export const needsNoJsonEscaping = (bytes: ByteString): boolean => !needsEscape.test(bytes)
 
 const replacement = '\\ufffd'
 
@@ -14,12 +14,12 @@ const longestEscape = 6
 
 /** Escapes a string's content, without the quotes. Each invalid UTF-8 byte becomes `\ufffd`; valid UTF-8 stays. */
 export function escapeGoJson(bytes: ByteString): ByteString {
-  if (isPlainGoJson(bytes)) return bytes
+  if (needsNoJsonEscaping(bytes)) return bytes
   let escaped = ''
   let end = 0
   for (let at = 0; at < bytes.length; at++) {
     if (end > piece.length - longestEscape) {
-      escaped += pureLatin1.latin1Slice(piece, 0, end)
+      escaped += portableLatin1Codec.latin1Slice(piece, 0, end)
       end = 0
     }
     const byte = bytes.charCodeAt(at)
@@ -33,7 +33,7 @@ export function escapeGoJson(bytes: ByteString): ByteString {
     for (let i = 0; i < instead.length; i++) piece[end++] = instead.charCodeAt(i)
     if (length > 1) at += length - 1
   }
-  return escaped + pureLatin1.latin1Slice(piece, 0, end)
+  return escaped + portableLatin1Codec.latin1Slice(piece, 0, end)
 }
 
 /** U+2028 and U+2029 end a line in JavaScript before ES2019. */

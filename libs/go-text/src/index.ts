@@ -4,18 +4,18 @@
  * @packageDocumentation
  */
 export { parseGoDuration, renderGoDuration } from './duration.ts'
-export { escapeGoJson, isPlainGoJson } from './escape-json.ts'
+export { escapeGoJson, needsNoJsonEscaping } from './escape-json.ts'
 export {
   type FieldReader,
   foldGoName,
   type GoJson,
-  goString,
-  goStrings,
+  goJsonToJsValue,
   parseFirstGoJson,
   parseGoJson,
-  plainValue,
   readGoFields,
   renderUnmarshalTypeError,
+  stringFieldReader,
+  stringSliceFieldReader,
   type UnmarshalTypeError,
 } from './parse-json.ts'
 export { cleanGoPath, renderGoRedirect } from './path.ts'

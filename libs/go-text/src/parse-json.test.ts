@@ -3,12 +3,12 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   foldGoName,
-  goString,
-  goStrings,
+  goJsonToJsValue,
   parseFirstGoJson,
   parseGoJson,
-  plainValue,
   readGoFields,
+  stringFieldReader,
+  stringSliceFieldReader,
 } from './parse-json.ts'
 
 describe('JSON as Go reads it', () => {
@@ -16,7 +16,7 @@ describe('JSON as Go reads it', () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         const parsed = parseGoJson(byteStringOf(text))
-        expect(parsed.ok && plainValue(parsed.value)).toEqual(JSON.parse(text))
+        expect(parsed.ok && goJsonToJsValue(parsed.value)).toEqual(JSON.parse(text))
       }),
     )
   })
@@ -67,7 +67,7 @@ describe('JSON as Go reads it', () => {
 
   it('replaces invalid UTF-8 and lone surrogates, and keeps a byte order mark', () => {
     const text = parseGoJson('["\xff","\\ud800x","\\ud83d\\ude00","\xef\xbb\xbfa"]')
-    expect(text.ok && plainValue(text.value)).toEqual(['\ufffd', '\ufffdx', '😀', '\ufeffa'])
+    expect(text.ok && goJsonToJsValue(text.value)).toEqual(['\ufffd', '\ufffdx', '😀', '\ufeffa'])
   })
 
   it('may be followed by anything where only the first value is read', () => {
@@ -93,7 +93,10 @@ describe('fields', () => {
   const read = (json: string) => {
     const seen: unknown[] = []
     const parsed = parseGoJson(json)
-    const fields = { name: goString((text) => seen.push(text)), sizes: goStrings((texts) => seen.push(texts)) }
+    const fields = {
+      name: stringFieldReader((text) => seen.push(text)),
+      sizes: stringSliceFieldReader((texts) => seen.push(texts)),
+    }
     const misfit = parsed.ok ? readGoFields(parsed.value, fields, 'T') : undefined
     return { seen, misfit }
   }

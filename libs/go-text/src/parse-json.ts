@@ -3,7 +3,7 @@
  * leaves a field unchanged, and the last duplicate wins. Input and output are byte strings. Sources:
  * docs/rules/etcd-v2.md §3.1, §4.3.
  */
-import { type ByteString, byteStringOf, err, map, ok, type Result, textOf } from '@cluster/prelude'
+import { type ByteString, byteStringOf, decodeUtf8ByteString, err, map, ok, type Result } from '@cluster/prelude'
 import { goQuoteBytes } from './quote.ts'
 
 /** A JSON value with everything that decoding into a Go struct looks at: all fields, in order. */
@@ -36,16 +36,18 @@ export function parseFirstGoJson(text: ByteString, depthMax: number = goDepthMax
 }
 
 /** Converts to the value that JSON.parse would return. Recursive, so use it only for input with a limited depth. */
-export function plainValue(json: GoJson): unknown {
+export function goJsonToJsValue(json: GoJson): unknown {
   switch (json.kind) {
     case 'null':
       return null
     case 'string':
-      return textOf(json.value)
+      return decodeUtf8ByteString(json.value)
     case 'array':
-      return json.items.map(plainValue)
+      return json.items.map(goJsonToJsValue)
     case 'object':
-      return Object.fromEntries(json.fields.map(([name, value]) => [textOf(name), plainValue(value)]))
+      return Object.fromEntries(
+        json.fields.map(([name, value]) => [decodeUtf8ByteString(name), goJsonToJsValue(value)]),
+      )
     default:
       return json.value
   }
@@ -203,7 +205,7 @@ class Scanner {
     let text = ''
     for (;;) {
       text += this.#take(plainText)
-      if (this.#accept('"')) return ok(byteStringOf(textOf(text)))
+      if (this.#accept('"')) return ok(byteStringOf(decodeUtf8ByteString(text)))
       if (!this.#accept('\\')) return err(this.unexpected('in string literal'))
       const letter = this.#text.charAt(this.#at)
       if (letter === 'u') {
@@ -254,7 +256,7 @@ export function readGoFields(
   const readers = new Map(Object.entries(fields).map(([name, read]) => [foldGoName(name), { name, read }]))
   let first: UnmarshalTypeError | undefined
   for (const [name, field] of value.fields) {
-    const reader = readers.get(foldGoName(textOf(name)))
+    const reader = readers.get(foldGoName(decodeUtf8ByteString(name)))
     const typeError = reader?.read(field)
     if (reader === undefined || typeError === undefined) continue
     first ??= { ...typeError, field: typeError.field === '' ? reader.name : `${reader.name}.${typeError.field}` }
@@ -263,7 +265,7 @@ export function readGoFields(
 }
 
 /** A reader for a Go `string` field. For null, `take` is not called. */
-export const goString =
+export const stringFieldReader =
   (take: (text: ByteString) => void): FieldReader =>
   (value) => {
     if (value.kind === 'string') take(value.value)
@@ -272,7 +274,7 @@ export const goString =
   }
 
 /** A reader for a Go `[]string` field. Null is passed on as null; a null item becomes an empty string. */
-export const goStrings =
+export const stringSliceFieldReader =
   (take: (texts: readonly ByteString[] | null) => void): FieldReader =>
   (value) => {
     if (value.kind === 'null') {

@@ -1,5 +1,5 @@
 /** Go's `%q` quoting: strings in double quotes, runes in single quotes. */
-import { type ByteString, byteStringOf, textOf, utf8SequenceLength } from '@cluster/prelude'
+import { type ByteString, byteStringOf, decodeUtf8ByteString, utf8SequenceLength } from '@cluster/prelude'
 
 const namedEscapes: ReadonlyMap<string, string> = new Map(
   Object.entries({ '\x07': 'a', '\b': 'b', '\t': 't', '\n': 'n', '\v': 'v', '\f': 'f', '\r': 'r', '\\': '\\' }),
@@ -13,7 +13,7 @@ export function goQuoteBytes(bytes: ByteString): ByteString {
   let quoted = '"'
   for (let at = 0; at < bytes.length; ) {
     const length = bytes.charCodeAt(at) < 0x80 ? 1 : utf8SequenceLength(bytes, at)
-    const character = length === 0 ? loneByte(bytes.charCodeAt(at)) : textOf(bytes.slice(at, at + length))
+    const character = length === 0 ? loneByte(bytes.charCodeAt(at)) : decodeUtf8ByteString(bytes.slice(at, at + length))
     quoted += byteStringOf(goEscape(character, '"'))
     at += Math.max(length, 1)
   }

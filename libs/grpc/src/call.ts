@@ -1,9 +1,9 @@
 /** Receives the response messages and the final status of one call on an HTTP/2 stream. */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2'
 import { toConnectionError } from './connection.ts'
-import { codeOfHttpStatus, codeOfStatus, GrpcError } from './errors.ts'
+import { GrpcError, grpcStatusToErrorCode, httpStatusToErrorCode } from './errors.ts'
 import { createFrameReader } from './frame.ts'
-import { readStatusMessage } from './headers.ts'
+import { decodeGrpcMessageHeader } from './headers.ts'
 
 export type ReceiveOptions = {
   /** The URL of the method, for error messages: `http://10.0.0.1:2379/etcdserverpb.KV/Put`. */
@@ -32,7 +32,8 @@ export function receiveResponse(stream: ClientHttp2Stream, options: ReceiveOptio
   }
   const verdict = (): GrpcError | undefined => {
     if (status?.['grpc-status'] !== undefined) return failureOf(status, place)
-    if (httpStatus !== 200) return new GrpcError(codeOfHttpStatus(httpStatus), `${place}: HTTP status ${httpStatus}`)
+    if (httpStatus !== 200)
+      return new GrpcError(httpStatusToErrorCode(httpStatus), `${place}: HTTP status ${httpStatus}`)
     return cutOff(stream, place)
   }
 
@@ -64,9 +65,9 @@ export function receiveResponse(stream: ClientHttp2Stream, options: ReceiveOptio
 }
 
 function failureOf(headers: IncomingHttpHeaders, place: string): GrpcError | undefined {
-  const code = codeOfStatus(Number(headers['grpc-status']))
+  const code = grpcStatusToErrorCode(Number(headers['grpc-status']))
   if (code === undefined) return undefined
-  const details = readStatusMessage(String(headers['grpc-message'] ?? ''))
+  const details = decodeGrpcMessageHeader(String(headers['grpc-message'] ?? ''))
   return new GrpcError(code, `${place}: ${details === '' ? code.slice('grpc/'.length) : details}`, { details })
 }
 

@@ -2,7 +2,7 @@
 
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
 import { type ReceiveOptions, receiveResponse } from './call.ts'
-import { Connection, type GrpcClientOptions, setTimeoutAfterIo } from './connection.ts'
+import { Connection, type GrpcClientOptions, setTimeoutAfterPendingIo } from './connection.ts'
 import { GrpcError } from './errors.ts'
 import { encodeFrame } from './frame.ts'
 import { renderTimeout } from './headers.ts'
@@ -162,14 +162,14 @@ function callOnce(connection: Connection, call: UnaryCall, options: CallOptions)
       connection.pingNow()
       cancel(new GrpcError('grpc/deadline-exceeded', `${place} did not answer within ${limitMs} ms`))
     }
-    const deadline = timeoutMs === undefined ? undefined : setTimeoutAfterIo(timeoutMs, () => giveUp(timeoutMs))
+    const deadline = timeoutMs === undefined ? undefined : setTimeoutAfterPendingIo(timeoutMs, () => giveUp(timeoutMs))
     let heardMs = performance.now()
     const onSilence = (limitMs: number): void => {
       if (performance.now() - heardMs < limitMs) silence?.refresh()
       else giveUp(limitMs)
     }
     const silence =
-      idleTimeoutMs === undefined ? undefined : setTimeoutAfterIo(idleTimeoutMs, () => onSilence(idleTimeoutMs))
+      idleTimeoutMs === undefined ? undefined : setTimeoutAfterPendingIo(idleTimeoutMs, () => onSilence(idleTimeoutMs))
     const onProgress = (): void => {
       heardMs = performance.now()
     }

@@ -5,13 +5,13 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
 import {
+  avoidNode20PeerCertCrash,
   type ClientTls,
-  errnoOf,
+  createTlsOptionsProvider,
   HttpError,
-  openConnectionTls,
-  skipIssuerDetails,
+  isRequestNotSentError,
+  systemErrorCode,
   toHttpError,
-  wasNotSent,
 } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { GrpcError } from './errors.ts'
@@ -44,7 +44,7 @@ const defaults = { connectTimeoutMs: 5000, keepAliveMs: 10_000, keepAliveTimeout
 export class Connection {
   readonly #options: GrpcClientOptions
   #session: Promise<ClientHttp2Session> | undefined
-  #tls: ReturnType<typeof openConnectionTls> | undefined
+  #tls: ReturnType<typeof createTlsOptionsProvider> | undefined
   #openCalls = 0
   #pingedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
@@ -97,7 +97,7 @@ export class Connection {
   async #secure(): Promise<TlsConnectionOptions> {
     const { url, tls = {}, log } = this.#options
     if (!url.startsWith('https:')) return {}
-    this.#tls ??= openConnectionTls(tls, log)
+    this.#tls ??= createTlsOptionsProvider(tls, log)
     try {
       return (await this.#tls)()
     } catch (error) {
@@ -132,7 +132,7 @@ export class Connection {
         // In megabytes. Node resets streams above this limit; the frame reader limits the size of a message.
         maxSessionMemory: 1024,
       })
-      skipIssuerDetails(session.socket)
+      avoidNode20PeerCertCrash(session.socket)
       const timer = setTimeout(() => {
         const text = `${url} took more than ${connectTimeoutMs} ms to connect`
         const hint = 'check the address, firewalls, and that the machine runs'
@@ -165,7 +165,7 @@ export class Connection {
     const { url, keepAliveTimeoutMs = defaults.keepAliveTimeoutMs } = this.#options
     if (session.destroyed) return
     let hasAnswered = false
-    const timer = setTimeoutAfterIo(keepAliveTimeoutMs, () => {
+    const timer = setTimeoutAfterPendingIo(keepAliveTimeoutMs, () => {
       if (hasAnswered) return
       const text = `${url} has not answered for ${keepAliveTimeoutMs} ms`
       const hint = 'check that the server is not overloaded or stopped'
@@ -182,17 +182,17 @@ export class Connection {
  * A timer that fires only after pending input has been read. Otherwise a process that was busy or suspended would
  * report a timeout although the response has arrived.
  */
-export const setTimeoutAfterIo = (delayMs: number, onTime: () => void): NodeJS.Timeout =>
+export const setTimeoutAfterPendingIo = (delayMs: number, onTime: () => void): NodeJS.Timeout =>
   setTimeout(() => setImmediate(onTime), delayMs)
 
 /** Converts a connection error to the error of a call. */
 export function toConnectionError(error: unknown, url: string): GrpcError {
   if (error instanceof GrpcError) return error
-  const cause = errnoOf(error) === 'ERR_HTTP2_ERROR' ? notHttp2(error, url) : toHttpError(error, url)
+  const cause = systemErrorCode(error) === 'ERR_HTTP2_ERROR' ? notHttp2(error, url) : toHttpError(error, url)
   return new GrpcError('grpc/unavailable', `the connection to ${url} failed`, {
     hint: cause.hint,
     cause,
-    mayHaveArrived: !wasNotSent(cause),
+    mayHaveArrived: !isRequestNotSentError(cause),
   })
 }
 

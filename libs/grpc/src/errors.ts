@@ -48,13 +48,13 @@ export class GrpcError extends ClusterError<GrpcErrorCode> {
 }
 
 /** The error code of a gRPC status number: `undefined` for OK, `grpc/unknown` for an unknown number. */
-export function codeOfStatus(status: number): GrpcErrorCode | undefined {
+export function grpcStatusToErrorCode(status: number): GrpcErrorCode | undefined {
   const name = statuses[status] ?? 'unknown'
   return name === 'ok' ? undefined : `grpc/${name}`
 }
 
 /** The error code of an HTTP status from a proxy or from a server that does not speak gRPC. */
-export const codeOfHttpStatus = (status: number): GrpcErrorCode =>
+export const httpStatusToErrorCode = (status: number): GrpcErrorCode =>
   [429, 502, 503, 504].includes(status) ? 'grpc/unavailable' : `grpc/${failuresByHttpStatus[status] ?? 'unknown'}`
 
 const failuresByHttpStatus: Readonly<Record<number, Failure>> = {

@@ -7,7 +7,7 @@ export function renderTimeout(timeoutMs: number): string {
 }
 
 /** Decodes a `grpc-message` value, which is percent-encoded UTF-8. Invalid escapes are kept. */
-export function readStatusMessage(text: string): string {
+export function decodeGrpcMessageHeader(text: string): string {
   const bytes = text.replace(/%[0-9a-f]{2}/gi, (found) => String.fromCharCode(Number.parseInt(found.slice(1), 16)))
   return Buffer.from(bytes, 'latin1').toString('utf8')
 }

@@ -13,5 +13,12 @@ export {
 } from './client.ts'
 export type { GrpcClientOptions } from './connection.ts'
 export { GrpcError, type GrpcErrorCode } from './errors.ts'
-export { type Field, field, type InputOf, type Message, message, type ValueOf } from './message.ts'
+export {
+  type DecodedMessage,
+  field,
+  type MessageInit,
+  message,
+  type ProtobufField,
+  type ProtobufMessageType,
+} from './message.ts'
 export { type Method, method } from './method.ts'

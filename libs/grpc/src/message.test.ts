@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { field, type Message, message } from './message.ts'
+import { field, message, type ProtobufMessageType } from './message.ts'
 
 const inner = message('Inner', { count: field.int64(1), names: field.repeated(field.text(2)) })
 const everything = message('Everything', {
@@ -73,7 +73,7 @@ it('replaces bytes that are not UTF-8, so that one such key does not hide the ot
 })
 
 it('limits the depth of nested messages', () => {
-  const tree: Message<unknown, object> = message('Tree', { child: field.message(1, () => tree) })
+  const tree: ProtobufMessageType<unknown, object> = message('Tree', { child: field.message(1, () => tree) })
   const wrapper = message('Wrapper', { child: field.bytes(1) })
   const nested = (depth: number): Buffer =>
     depth === 0 ? Buffer.from('0a00', 'hex') : wrapper.encode({ child: nested(depth - 1) })

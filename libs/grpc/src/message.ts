@@ -14,7 +14,7 @@ type Schema = Map<Fields, readonly [name: string, descriptor: protobuf.IType]>
 type Describe = (schema: Schema) => string
 
 /** One field of a message. `Value` is the type after decoding, `Input` the type that encoding accepts. */
-export type Field<Value, Input = Value> = {
+export type ProtobufField<Value, Input = Value> = {
   readonly number: number
   /** The name of a scalar type, or the description of a nested message. */
   readonly type: string | Describe
@@ -30,20 +30,20 @@ export type Field<Value, Input = Value> = {
   readonly input?: Input
 }
 
-type Fields = Readonly<Record<string, Field<unknown, unknown>>>
+type Fields = Readonly<Record<string, ProtobufField<unknown, unknown>>>
 
 /** A decoded message: every field is present, with its default value if it was absent on the wire. */
-export type ValueOf<Table extends Fields> = {
-  readonly [Name in keyof Table]: Table[Name] extends Field<infer Value, unknown> ? Value : never
+export type DecodedMessage<Table extends Fields> = {
+  readonly [Name in keyof Table]: Table[Name] extends ProtobufField<infer Value, unknown> ? Value : never
 }
 
 /** A message to encode: every field is optional. */
-export type InputOf<Table extends Fields> = {
-  readonly [Name in keyof Table]?: (Table[Name] extends Field<unknown, infer Input> ? Input : never) | undefined
+export type MessageInit<Table extends Fields> = {
+  readonly [Name in keyof Table]?: (Table[Name] extends ProtobufField<unknown, infer Input> ? Input : never) | undefined
 }
 
 /** A protobuf message type, with its encoder and decoder. */
-export type Message<Value, Input> = {
+export type ProtobufMessageType<Value, Input> = {
   readonly encode: (input: Input) => Buffer
   /**
    * Unknown fields are skipped. A `bytes` field is a view of the argument, not a copy.
@@ -52,7 +52,7 @@ export type Message<Value, Input> = {
    */
   readonly decode: (bytes: Uint8Array) => Value
   /** Used by `field.message` to nest this message in another one. */
-  readonly nested: Pick<Field<unknown>, 'toWire' | 'fromWire'> & { readonly describe: Describe }
+  readonly nested: Pick<ProtobufField<unknown>, 'toWire' | 'fromWire'> & { readonly describe: Describe }
 }
 
 /** A message as protobufjs holds it. The table guarantees the type of each value; `never` fits every converter. */
@@ -62,7 +62,7 @@ type WireMessage = Readonly<Record<string, never>> & { readonly $unknowns?: read
 export function message<const Table extends Fields>(
   name: string,
   table: Table,
-): Message<ValueOf<Table>, InputOf<Table>> {
+): ProtobufMessageType<DecodedMessage<Table>, MessageInit<Table>> {
   const fields = Object.entries(table)
 
   const describe: Describe = (schema) => {
@@ -100,7 +100,7 @@ export function message<const Table extends Fields>(
     return wire
   }
 
-  const fromWire = (wire: WireMessage): ValueOf<Table> => {
+  const fromWire = (wire: WireMessage): DecodedMessage<Table> => {
     // protobufjs treats a declared field with the wrong wire type as unknown. It must not pass as its default value.
     for (const unknown of wire.$unknowns ?? []) {
       const fieldNumber = protobuf.Reader.create(unknown).uint32() >>> 3
@@ -113,7 +113,7 @@ export function message<const Table extends Fields>(
       if (decoded === undefined) value[fieldName] = defaultValue
       else value[fieldName] = isRepeated ? Array.from<never, unknown>(decoded, fromWire) : fromWire(decoded)
     }
-    return value as ValueOf<Table> // The cast is safe: the loop above has set every declared field of the message.
+    return value as DecodedMessage<Table> // The cast is safe: the loop above has set every declared field of the message.
   }
 
   return {
@@ -163,8 +163,12 @@ const fromBigInt = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => ({
 })
 
 const scalar =
-  <Value>(type: string, defaultValue: Value, convert: Partial<Pick<Field<Value>, 'toWire' | 'fromWire'>> = {}) =>
-  (number: number): Field<Value> => ({
+  <Value>(
+    type: string,
+    defaultValue: Value,
+    convert: Partial<Pick<ProtobufField<Value>, 'toWire' | 'fromWire'>> = {},
+  ) =>
+  (number: number): ProtobufField<Value> => ({
     number,
     type,
     defaultValue,
@@ -187,9 +191,12 @@ export const field = {
   text: scalar('string', ''),
   bytes: scalar<Uint8Array>('bytes', Buffer.alloc(0)),
   /** A nested message; `undefined` when absent. `inner` is called once, at first use, so a message can contain itself. */
-  message: <Value, Input>(number: number, inner: () => Message<Value, Input>): Field<Value | undefined, Input> => {
-    let resolved: Message<Value, Input> | undefined
-    const nested = (): Message<Value, Input>['nested'] => {
+  message: <Value, Input>(
+    number: number,
+    inner: () => ProtobufMessageType<Value, Input>,
+  ): ProtobufField<Value | undefined, Input> => {
+    let resolved: ProtobufMessageType<Value, Input> | undefined
+    const nested = (): ProtobufMessageType<Value, Input>['nested'] => {
       resolved ??= inner()
       return resolved.nested
     }
@@ -204,7 +211,10 @@ export const field = {
     }
   },
   /** Gives a field explicit presence: it decodes to `undefined` when absent. Also used for the members of a `oneof`. */
-  optional: <Value, Input>({ input: _, ...one }: Field<Value, Input>): Field<Value | undefined, Input> => ({
+  optional: <Value, Input>({
+    input: _,
+    ...one
+  }: ProtobufField<Value, Input>): ProtobufField<Value | undefined, Input> => ({
     ...one,
     defaultValue: undefined,
     isOptional: true,
@@ -212,7 +222,7 @@ export const field = {
   repeated: <Value, Input>({
     input: _,
     ...one
-  }: Field<Value, Input>): Field<readonly Exclude<Value, undefined>[], readonly Input[]> => ({
+  }: ProtobufField<Value, Input>): ProtobufField<readonly Exclude<Value, undefined>[], readonly Input[]> => ({
     ...one,
     defaultValue: Object.freeze([]),
     isRepeated: true,

@@ -1,4 +1,4 @@
-import type { Message } from './message.ts'
+import type { ProtobufMessageType } from './message.ts'
 
 /** A gRPC method: its path, and the codecs of its request and response. */
 export type Method<Request, Response> = {
@@ -11,6 +11,6 @@ export type Method<Request, Response> = {
 /** Declares a method by its path, request type and response type. */
 export const method = <Request, Response>(
   path: `/${string}/${string}`,
-  request: Pick<Message<unknown, Request>, 'encode'>,
-  response: Pick<Message<Response, never>, 'decode'>,
+  request: Pick<ProtobufMessageType<unknown, Request>, 'encode'>,
+  response: Pick<ProtobufMessageType<Response, never>, 'decode'>,
 ): Method<Request, Response> => ({ path, encode: request.encode, decode: response.decode })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { inheritedSockets, isLocalOnly, parseListenAddress, renderListenAddress } from './address.ts'
+import { isLocalOnly, parseListenAddress, renderListenAddress, socketActivationSockets } from './address.ts'
 
 describe('parseListenAddress', () => {
   it.each([
@@ -36,9 +36,9 @@ it.each([
   expect(parsed.ok && isLocalOnly(parsed.value)).toBe(local)
 })
 
-describe('inheritedSockets', () => {
+describe('socketActivationSockets', () => {
   it('numbers the descriptors from 3 and names those that have a name', () => {
-    expect(inheritedSockets({ LISTEN_PID: '7', LISTEN_FDS: '2', LISTEN_FDNAMES: 'api' }, 7)).toEqual([
+    expect(socketActivationSockets({ LISTEN_PID: '7', LISTEN_FDS: '2', LISTEN_FDNAMES: 'api' }, 7)).toEqual([
       { kind: 'fd', fd: 3, name: 'api' },
       { kind: 'fd', fd: 4 },
     ])
@@ -48,5 +48,5 @@ describe('inheritedSockets', () => {
     [{ LISTEN_PID: '8', LISTEN_FDS: '1' }],
     [{ LISTEN_PID: '7' }],
     [{ LISTEN_PID: '7', LISTEN_FDS: 'x' }],
-  ])('finds none in %j', (environment) => expect(inheritedSockets(environment, 7)).toEqual([]))
+  ])('finds none in %j', (environment) => expect(socketActivationSockets(environment, 7)).toEqual([]))
 })

@@ -57,13 +57,13 @@ export function isLocalOnly(address: ListenAddress): boolean {
 }
 
 /** The host of a URL as sockets and certificates need it: an IPv6 address has no brackets. */
-export const hostOf = (url: string | URL): string => new URL(url).hostname.replace(/^\[(.*)\]$/, '$1')
+export const urlHostname = (url: string | URL): string => new URL(url).hostname.replace(/^\[(.*)\]$/, '$1')
 
 /**
  * The sockets from systemd's socket activation (`LISTEN_FDS`, see sd_listen_fds(3)), with their names if they have any.
  * Empty if the variables are meant for another process.
  */
-export function inheritedSockets(
+export function socketActivationSockets(
   environment: Readonly<Record<string, string | undefined>>,
   processId: number,
 ): readonly (ListenAddress & { readonly kind: 'fd'; readonly name?: string })[] {

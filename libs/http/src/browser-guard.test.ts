@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { ListenAddress } from './address.ts'
-import { type BrowserAccess, createBrowserGuard } from './browser-guard.ts'
+import { type AllowedHostsAndOrigins, createHostOriginCheck } from './browser-guard.ts'
 
 const loopback: ListenAddress = { kind: 'tcp', host: '127.0.0.1', port: 2379 }
 const network: ListenAddress = { kind: 'tcp', host: '0.0.0.0', port: 2379 }
@@ -8,13 +8,13 @@ const socket: ListenAddress = { kind: 'unix', path: '/run/fleet.sock' }
 
 type Asked = { readonly host?: string; readonly origin?: string; readonly site?: string }
 
-function statusOf(address: ListenAddress, asked: Asked, access: BrowserAccess = {}, isTls = false): number {
+function statusOf(address: ListenAddress, asked: Asked, access: AllowedHostsAndOrigins = {}, isTls = false): number {
   const fields = new Map([
     ['host', asked.host],
     ['origin', asked.origin],
     ['sec-fetch-site', asked.site],
   ])
-  return createBrowserGuard(address, address, isTls, access)((name) => fields.get(name))?.status ?? 200
+  return createHostOriginCheck(address, address, isTls, access)((name) => fields.get(name))?.status ?? 200
 }
 
 describe('a DNS rebinding attempt', () => {
@@ -40,7 +40,7 @@ describe('a DNS rebinding attempt', () => {
   it('is distinguished from the listener’s own names', () => {
     expect(statusOf(loopback, { host: 'Store.lab:2379' }, { hosts: ['store.lab'] })).toBe(200)
     expect(statusOf(loopback, { host: 'evil.example' }, { hosts: ['*'] })).toBe(200)
-    const guard = createBrowserGuard({ kind: 'tcp', host: 'core1', port: 0 }, loopback, false, {})
+    const guard = createHostOriginCheck({ kind: 'tcp', host: 'core1', port: 0 }, loopback, false, {})
     expect(guard((name) => (name === 'host' ? 'core1:2379' : undefined))).toBeUndefined()
   })
 

@@ -4,10 +4,10 @@
  * no `Origin`, and use one of the listener's own names as `Host`.
  */
 import { isLocalOnly, type ListenAddress } from './address.ts'
-import { type ErrorResponse, refusal } from './parse-head.ts'
+import { createErrorResponse, type ErrorResponse } from './parse-head.ts'
 
 /** The allowed values of the `Host` and `Origin` headers. */
-export type BrowserAccess = {
+export type AllowedHostsAndOrigins = {
   /**
    * The host names that a plain-HTTP listener on loopback accepts, in addition to IP addresses and localhost. `*`
    * allows all.
@@ -25,7 +25,7 @@ export type BrowserAccess = {
  * Checks a request's headers, which it reads by lower-case name. Returns the error response, or undefined if the
  * request is allowed.
  */
-export type BrowserGuard = (field: (name: string) => string | undefined) => ErrorResponse | undefined
+export type HostOriginCheck = (field: (name: string) => string | undefined) => ErrorResponse | undefined
 
 /**
  * Creates the check for one listener:
@@ -40,12 +40,12 @@ export type BrowserGuard = (field: (name: string) => string | undefined) => Erro
  * @param listen the configured address; its host name counts as known
  * @param address the address that was actually bound
  */
-export function createBrowserGuard(
+export function createHostOriginCheck(
   listen: ListenAddress,
   address: ListenAddress,
   isTls: boolean,
-  { hosts = [], hostsEverywhere = false, origins = [], settings = { hosts: 'hosts' } }: BrowserAccess,
-): BrowserGuard {
+  { hosts = [], hostsEverywhere = false, origins = [], settings = { hosts: 'hosts' } }: AllowedHostsAndOrigins,
+): HostOriginCheck {
   const names = new Set([...hosts, ...(listen.kind === 'tcp' ? [listen.host] : [])].map(nameOf))
   const listed = new Set(origins)
   const isHostChecked = !isTls && !names.has('*') && (hostsEverywhere || isLocalOnly(address))
@@ -76,14 +76,14 @@ const isOwnName = (name: string): boolean =>
   name.startsWith('[') || /(^|\.)(\d+|0x[0-9a-f]*)$/.test(name) || /(^|\.)localhost$/.test(name)
 
 const unknownHost = (name: string, setting: string): ErrorResponse =>
-  refusal(
+  createErrorResponse(
     403,
     'Forbidden: unknown Host',
     `this server does not accept the host name ${name}: use its IP address or localhost, or add the name to ${setting}`,
   )
 
 const foreignPage = (origin: string, { origins }: { readonly origins?: string }): ErrorResponse =>
-  refusal(
+  createErrorResponse(
     403,
     'Forbidden: request of a web page',
     `a page of ${origin === '' ? 'another site' : origin.slice(0, 200)} may not send requests to this server${origins === undefined ? '' : `: add its origin to ${origins}`}`,

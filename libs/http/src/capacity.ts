@@ -1,6 +1,6 @@
 /** The limits that all listeners of a process share, because file descriptors and memory are per process. */
 import { readFileSync } from 'node:fs'
-import { processLimits } from './limits.ts'
+import { processWideListenerLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
 /** A connection of any listener, as seen by the connection limit. */
@@ -18,7 +18,7 @@ export type EvictableConnection = {
  */
 const scannedMax = 4096
 
-export class Capacity {
+export class ConnectionLimiter {
   /** The maximum number of concurrent connections. */
   readonly connectionsMax: number
   readonly handshakesMax: number
@@ -26,9 +26,12 @@ export class Capacity {
   readonly outgoing: MemoryBudget
   readonly #connections = new Set<EvictableConnection>()
 
-  constructor(limits: Partial<Record<keyof typeof processLimits | 'descriptorsMax', number>> = {}) {
+  constructor(limits: Partial<Record<keyof typeof processWideListenerLimits | 'descriptorsMax', number>> = {}) {
     const { descriptorsMax = fileDescriptorsMax() ?? Number.POSITIVE_INFINITY } = limits
-    const { descriptorsKept, handshakesMax, incomingBytesMax, outgoingBytesMax } = { ...processLimits, ...limits }
+    const { descriptorsKept, handshakesMax, incomingBytesMax, outgoingBytesMax } = {
+      ...processWideListenerLimits,
+      ...limits,
+    }
     // With a very low descriptor limit, a third of it is still available for connections.
     this.connectionsMax = Math.max(descriptorsMax - descriptorsKept, Math.floor(descriptorsMax / 3))
     this.handshakesMax = handshakesMax
@@ -50,12 +53,12 @@ export class Capacity {
 
   /** Evicts an idle connection of any listener. Returns false if none was found. */
   evictIdleConnection(): boolean {
-    return evictOneIdle(this.#connections)
+    return evictOldestIdleConnection(this.#connections)
   }
 }
 
 /** Closes one idle connection, trying the oldest first. Returns false if none was found. */
-export function evictOneIdle(connections: Set<EvictableConnection>): boolean {
+export function evictOldestIdleConnection(connections: Set<EvictableConnection>): boolean {
   // Bound the loop: connections that are moved to the end of the set would be visited again.
   let scansLeft = Math.min(connections.size, scannedMax)
   for (const connection of connections) {
@@ -69,11 +72,11 @@ export function evictOneIdle(connections: Set<EvictableConnection>): boolean {
   return false
 }
 
-let ofProcess: Capacity | undefined
+let ofProcess: ConnectionLimiter | undefined
 
 /** The process-wide connection and memory limiter, which listeners use by default. */
-export const processCapacity = (): Capacity => {
-  ofProcess ??= new Capacity()
+export const processConnectionLimiter = (): ConnectionLimiter => {
+  ofProcess ??= new ConnectionLimiter()
   return ofProcess
 }
 

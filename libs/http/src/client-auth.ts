@@ -4,16 +4,22 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import type { Server, TlsOptions as ServerOptions, TLSSocket } from 'node:tls'
-import { type Certificate, commonNameOf, roleOf } from '@cluster/pki'
+import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
-import { rememberPeer } from './peer.ts'
-import type { RefusalLog } from './refusal-log.ts'
-import { peerChainOf } from './server-certificates.ts'
+import { cachePeerCertificate } from './peer.ts'
+import type { RefusedConnectionLog } from './refusal-log.ts'
+import { peerCertificateChain } from './server-certificates.ts'
 import type { ServerTls } from './tls.ts'
-import { describeCertificate, type PeerRefusal, type PeerVerdict, refusedVerdict, TlsContext } from './tls-context.ts'
-import { remoteAddressOf } from './tls-handshakes.ts'
+import {
+  describeCertificate,
+  type PeerCertRejection,
+  type PeerCertVerdict,
+  rejectedCertVerdict,
+  TlsContext,
+} from './tls-context.ts'
+import { formatRemoteAddress } from './tls-handshakes.ts'
 
-export type ClientAuth = {
+export type ClientCertVerifier = {
   /** The options to create Node's TLS server with. */
   readonly options: ServerOptions
   /**
@@ -43,7 +49,11 @@ const identityOf = ({ subject, extensions, publicKey }: Certificate): string =>
   JSON.stringify([subject, extensions.subjectAltName, publicKey.export({ type: 'spki', format: 'pem' })])
 
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
-export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Logger): ClientAuth {
+export function createClientCertVerifier(
+  given: ServerTls,
+  refusals: RefusedConnectionLog,
+  log: Logger,
+): ClientCertVerifier {
   const tls = new TlsContext(given, log)
   const { clientAuth = 'required', allowedClients = 'any' } = given
   const requestCert = tls.hasAuthorities && clientAuth !== 'none'
@@ -51,34 +61,34 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
   let verifiedAtMs = performance.now()
   const holders = new Map<string, Client>()
 
-  const authorize = (socket: TLSSocket, chain: readonly Uint8Array[]): PeerVerdict => {
+  const authorize = (socket: TLSSocket, chain: readonly Uint8Array[]): PeerCertVerdict => {
     const opensslError = socket.authorized ? undefined : String(socket.authorizationError)
     const verdict = tls.verifyPeer(chain, { purpose: 'client', opensslError })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
-    const isAgent = roleOf(certificate)?.role === 'agent'
+    const isAgent = readCertificateRole(certificate)?.role === 'agent'
     // A pinned certificate (one that is itself in the CA file) may lack extKeyUsage; it then counts as a cluster
     // member's.
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'
-      return refusedVerdict('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
+      return rejectedCertVerdict('wrong-purpose', 'it is not one of a member of the store', hint, certificate)
     }
     if (allowedClients === 'machines' && !isPeer && !isAgent) {
       const hint = 'show a certificate that was issued with the profile agent or peer'
-      return refusedVerdict('wrong-purpose', 'it is not one of a machine', hint, certificate)
+      return rejectedCertVerdict('wrong-purpose', 'it is not one of a machine', hint, certificate)
     }
     return verdict
   }
-  const refuse = (socket: TLSSocket, { kind, message, hint, certificate }: PeerRefusal): void => {
+  const refuse = (socket: TLSSocket, { kind, message, hint, certificate }: PeerCertRejection): void => {
     const whose = certificate === undefined ? {} : describeCertificate(certificate)
     const finding = kind === 'missing' ? {} : { finding: message }
     const reason = reasons[kind] ?? 'client certificate that is not acceptable'
-    refusals.add(reason, remoteAddressOf(socket), { ...whose, ...finding, hint })
+    refusals.add(reason, formatRemoteAddress(socket), { ...whose, ...finding, hint })
     socket.destroy()
   }
   const admit = (socket: TLSSocket): void => {
-    const chain = peerChainOf(socket)
+    const chain = peerCertificateChain(socket)
     if (chain.length === 0 && clientAuth === 'optional') return
     const verdict = authorize(socket, chain)
     if (verdict.kind === 'refused') {
@@ -89,7 +99,12 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
     const { fingerprint, subject } = certificate
     const commonName = commonNameOf(subject) ?? ''
     const addresses = certificate.extensions.subjectAltName.flatMap(({ kind, value }) => (kind === 'ip' ? [value] : []))
-    rememberPeer(socket, { commonName, fingerprint256: fingerprint, role: roleOf(certificate), addresses })
+    cachePeerCertificate(socket, {
+      commonName,
+      fingerprint256: fingerprint,
+      role: readCertificateRole(certificate),
+      addresses,
+    })
     const name = identityOf(certificate)
     const holder: Client = holders.get(name) ?? { shown: new Map(), sockets: new Set() }
     holders.set(name, holder)
@@ -141,7 +156,7 @@ export function createClientAuth(given: ServerTls, refusals: RefusalLog, log: Lo
   }
 }
 
-const reasons: Readonly<Partial<Record<PeerRefusal['kind'], string>>> = {
+const reasons: Readonly<Partial<Record<PeerCertRejection['kind'], string>>> = {
   missing: 'no client certificate',
   malformed: 'client certificate that cannot be read',
   expired: 'expired client certificate',

@@ -10,9 +10,9 @@ import type { ClientTls } from './tls.ts'
  * @param log receives a message when files are reloaded
  * @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid
  */
-export async function openConnectionTls(options: ClientTls, log?: Logger): Promise<() => ConnectionOptions> {
+export async function createTlsOptionsProvider(options: ClientTls, log?: Logger): Promise<() => ConnectionOptions> {
   // Imported lazily: the TLS code adds a few milliseconds to start-up.
-  const { connectionOptions, TlsContext } = await import('./secure.ts')
+  const { tlsConnectOptions, TlsContext } = await import('./secure.ts')
   const tls = new TlsContext(options, log)
-  return () => connectionOptions(tls, options)
+  return () => tlsConnectOptions(tls, options)
 }

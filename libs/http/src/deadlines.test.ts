@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { Deadlines } from './deadlines.ts'
+import { DeadlineTracker } from './deadlines.ts'
 
 beforeEach(() => {
   vi.useFakeTimers()
@@ -16,7 +16,7 @@ class Waiter {
 }
 
 it('calls once, never early, at most two ticks late', () => {
-  const deadlines = new Deadlines<Waiter>(10)
+  const deadlines = new DeadlineTracker<Waiter>(10)
   const waiter = new Waiter()
   deadlines.start(waiter, 25)
   vi.advanceTimersByTime(25)
@@ -28,7 +28,7 @@ it('calls once, never early, at most two ticks late', () => {
 })
 
 it('drops stopped deadlines, and restarts a deadline that is set again', () => {
-  const deadlines = new Deadlines<Waiter>(10)
+  const deadlines = new DeadlineTracker<Waiter>(10)
   const [one, two] = [new Waiter(), new Waiter()]
   deadlines.start(one, 20)
   deadlines.start(two, 20)
@@ -42,7 +42,7 @@ it('drops stopped deadlines, and restarts a deadline that is set again', () => {
 })
 
 it('runs no timer without a deadline', () => {
-  const deadlines = new Deadlines<Waiter>(10)
+  const deadlines = new DeadlineTracker<Waiter>(10)
   const waiter = new Waiter()
   deadlines.start(waiter, 20)
   expect(vi.getTimerCount()).toBe(1)

@@ -8,7 +8,7 @@ export type DeadlineHandler = { onDeadline(): void }
  * Holds at most one deadline per waiter. The timer runs only while there is a deadline, and does not keep the process
  * alive.
  */
-export class Deadlines<Waiter extends DeadlineHandler> {
+export class DeadlineTracker<Waiter extends DeadlineHandler> {
   readonly #tickMs: number
   readonly #dueTicks = new Map<Waiter, number>()
   #tick = 0

@@ -57,13 +57,13 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
 ])
 
 /** Whether an error proves that the request never reached the server, so that it is safe to retry elsewhere. */
-export const wasNotSent = (error: unknown): boolean => isHttpError(error) && notSent.has(error.code)
+export const isRequestNotSentError = (error: unknown): boolean => isHttpError(error) && notSent.has(error.code)
 
 /**
  * The `code` of a system error (`ECONNREFUSED`), if it has one. TLS alerts that OpenSSL 3.2 renamed are mapped to their
  * old names.
  */
-export const errnoOf = (error: unknown): string | undefined =>
+export const systemErrorCode = (error: unknown): string | undefined =>
   error instanceof Error && 'code' in error && typeof error.code === 'string'
     ? error.code.replace('SSL/TLS_', 'SSLV3_')
     : undefined
@@ -130,7 +130,7 @@ const tlsHints: Readonly<Record<string, string>> = {
  */
 export function toHttpError(error: unknown, place: string): HttpError {
   if (isHttpError(error)) return error
-  const errno = errnoOf(error) ?? ''
+  const errno = systemErrorCode(error) ?? ''
   const fail = (code: HttpErrorCode, what: string, hint?: string) =>
     new HttpError(code, `${place} ${what}`, { hint, cause: error })
   if (errno === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL') {

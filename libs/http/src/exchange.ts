@@ -4,10 +4,10 @@
  */
 import type { Logger } from '@cluster/prelude'
 import type { ListenAddress } from './address.ts'
-import type { BrowserAccess } from './browser-guard.ts'
-import type { Capacity } from './capacity.ts'
+import type { AllowedHostsAndOrigins } from './browser-guard.ts'
+import type { ConnectionLimiter } from './capacity.ts'
 import type { HttpHeaders, HttpPeer } from './handler.ts'
-import { exchangeLimits } from './limits.ts'
+import { defaultExchangeLimits } from './limits.ts'
 import type { ServerTls } from './tls.ts'
 
 export interface Exchange {
@@ -118,15 +118,15 @@ export type ExchangeServeOptions = {
    * The allowed `Origin` and `Host` headers. By default web pages are refused, and local listeners accept only known
    * host names.
    */
-  readonly access?: BrowserAccess
+  readonly access?: AllowedHostsAndOrigins
   readonly limits?: ExchangeLimits
   /** The limits that are shared with other listeners. Default: the process-wide ones. */
-  readonly capacity?: Capacity
+  readonly capacity?: ConnectionLimiter
   readonly log?: Logger
 }
 
 /** Fills in the default limits. */
-export const fullLimits = (limits: ExchangeLimits): Required<ExchangeLimits> => {
-  const full = { ...exchangeLimits, ...limits }
+export const withDefaultExchangeLimits = (limits: ExchangeLimits): Required<ExchangeLimits> => {
+  const full = { ...defaultExchangeLimits, ...limits }
   return { ...full, writeHighWaterBytes: Math.max(full.writeHighWaterBytes, 16 * 1024) }
 }

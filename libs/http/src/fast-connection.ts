@@ -5,43 +5,43 @@
  */
 import type { Socket } from 'node:net'
 import { assert, type Logger } from '@cluster/prelude'
-import type { BrowserGuard } from './browser-guard.ts'
-import type { Capacity, EvictableConnection } from './capacity.ts'
-import type { Deadlines } from './deadlines.ts'
+import type { HostOriginCheck } from './browser-guard.ts'
+import type { ConnectionLimiter, EvictableConnection } from './capacity.ts'
+import type { DeadlineTracker } from './deadlines.ts'
 import type { Exchange, ExchangeHandler, ExchangeLimits, ResponseStream } from './exchange.ts'
 import type { HttpHeaders, HttpPeer } from './handler.ts'
-import type { MemoryHolder } from './memory-budget.ts'
+import type { MemoryBudgetConsumer } from './memory-budget.ts'
 import {
   badRequest,
   type ErrorResponse,
-  fieldOf,
+  findHeaderValue,
   type HeaderBlock,
-  headTooLong,
+  headersTooLarge,
   isTokenByte,
   parseHeaderBlock,
   parseRequestLine,
   type RequestLine,
-  refusalOf,
   requestTooSlow,
-  tooMuchIncoming,
+  tooManyLargeRequests,
+  validateRequestHead,
 } from './parse-head.ts'
-import { peerOf } from './peer.ts'
-import type { RefusalLog } from './refusal-log.ts'
-import { BodyBytes, ChunkedReader, noBytes } from './request-body.ts'
-import { dateHeader, latin1Of, mayHaveBody, refusalText, statusLine } from './write-response.ts'
+import { identifySocketPeer } from './peer.ts'
+import type { RefusedConnectionLog } from './refusal-log.ts'
+import { ChunkedReader, emptyBody, GrowableBodyBuffer } from './request-body.ts'
+import { dateHeader, decodeLatin1, mayHaveBody, renderErrorResponse, statusLine } from './write-response.ts'
 
 /** The state that all connections of a listener share. */
 export type ConnectionContext = {
   readonly handler: ExchangeHandler
   readonly limits: Required<ExchangeLimits>
-  readonly capacity: Capacity
-  readonly refusals: RefusalLog
+  readonly capacity: ConnectionLimiter
+  readonly refusals: RefusedConnectionLog
   readonly log: Logger
-  readonly deadlines: Deadlines<Connection>
+  readonly deadlines: DeadlineTracker<Connection>
   /** A cache of recently parsed header blocks. Clients of the same kind send identical headers, and share one entry. */
   readonly recentBlocks: HeaderBlock[]
   readonly open: Set<Connection>
-  guard: BrowserGuard
+  guard: HostOriginCheck
   isUnix: boolean
   isClosing: boolean
 }
@@ -75,7 +75,7 @@ type Phase = 'none' | 'head' | 'body' | 'ahead' | 'stall' | 'linger'
 type Incoming = {
   readonly line: RequestLine
   readonly block: HeaderBlock
-  readonly body: BodyBytes
+  readonly body: GrowableBodyBuffer
   readonly chunked: ChunkedReader | undefined
   leftBytes: number
 }
@@ -101,8 +101,8 @@ export class Connection implements EvictableConnection {
   /** The part of a long response that is not written yet. */
   #rest: Buffer | undefined
   /** This connection's entries in the process's memory budgets, while it holds memory. */
-  #inputHolder: MemoryHolder | undefined
-  #outputHolder: MemoryHolder | undefined
+  #inputHolder: MemoryBudgetConsumer | undefined
+  #outputHolder: MemoryBudgetConsumer | undefined
   /** Whether data has arrived since the last idle check. */
   #hasReceived = true
   #idleChecks = 0
@@ -126,7 +126,7 @@ export class Connection implements EvictableConnection {
   }
 
   get peer(): HttpPeer {
-    this.#peer ??= peerOf(this.#socket, this.#context.isUnix)
+    this.#peer ??= identifySocketPeer(this.#socket, this.#context.isUnix)
     return this.#peer
   }
 
@@ -190,7 +190,7 @@ export class Connection implements EvictableConnection {
 
   #evictInput(): void {
     this.#context.refusals.add('too many large requests at once', this.#socket.remoteAddress)
-    if (this.#exchange === undefined && !this.#isBlocked) this.#refuse(tooMuchIncoming)
+    if (this.#exchange === undefined && !this.#isBlocked) this.#refuse(tooManyLargeRequests)
     else this.destroy()
   }
 
@@ -318,14 +318,14 @@ export class Connection implements EvictableConnection {
       if (feed === -1 || feed >= this.#to) break
       if (feed === this.#from || input[feed - 1] !== 0x0d) return badRequest
       this.#scannedBytes = feed + 1 - this.#from
-      if (this.#scannedBytes > headSizeBytesMax) return headTooLong
+      if (this.#scannedBytes > headSizeBytesMax) return headersTooLarge
       if (feed - 3 >= this.#from && input[feed - 2] === 0x0a) return this.#scannedBytes
     }
-    return this.#to - this.#from > headSizeBytesMax ? headTooLong : undefined
+    return this.#to - this.#from > headSizeBytesMax ? headersTooLarge : undefined
   }
 
   #takeNewHead(input: Buffer, text: string, lineEnd: number, headBytes: number): boolean {
-    if (headBytes > this.#context.limits.headSizeBytesMax) return this.#refuse(headTooLong)
+    if (headBytes > this.#context.limits.headSizeBytesMax) return this.#refuse(headersTooLarge)
     const line = parseRequestLine(text, 0, lineEnd)
     const block = this.#blockOf(input, text, lineEnd + 2, headBytes)
     if (block.kind === 'refusal') return this.#refuse(line.kind === 'refusal' ? line : block)
@@ -342,7 +342,7 @@ export class Connection implements EvictableConnection {
     const block = parseHeaderBlock(input.toString('latin1', this.#from + from, this.#from + to))
     if (block.kind === 'refusal') return block
     // The Host and Origin check runs only for header blocks that are not cached, so identical headers are checked once.
-    const refusal = this.#context.guard((name) => fieldOf(block, name))
+    const refusal = this.#context.guard((name) => findHeaderValue(block, name))
     if (refusal !== undefined) {
       this.#context.refusals.add(refusal.reason, this.#socket.remoteAddress)
       return refusal
@@ -356,13 +356,13 @@ export class Connection implements EvictableConnection {
 
   #takeHead(input: Buffer, line: RequestLine | ErrorResponse, block: HeaderBlock, headEnd: number): boolean {
     if (line.kind === 'refusal') return this.#refuse(line)
-    const refusal = refusalOf(line, block)
+    const refusal = validateRequestHead(line, block)
     if (refusal !== undefined) return this.#refuse(refusal)
     this.#from = headEnd
     this.#scannedBytes = 0
     this.#hasSkippedEmptyLine = false
     const lengthBytes = block.contentLengthBytes
-    if (lengthBytes <= 0 && !block.isChunked) return this.#dispatch(line, block, noBytes, false)
+    if (lengthBytes <= 0 && !block.isChunked) return this.#dispatch(line, block, emptyBody, false)
     const { bodySizeBytesMax, bodyTimeoutMs } = this.#context.limits
     if (lengthBytes > 0 && lengthBytes <= this.#to - headEnd && lengthBytes <= bodySizeBytesMax) {
       this.#from = headEnd + lengthBytes
@@ -370,11 +370,11 @@ export class Connection implements EvictableConnection {
     }
     if (block.expects === 'continue' && line.minorVersion === 1) {
       // With Expect: 100-continue, an oversized body is rejected before the client sends it.
-      if (lengthBytes > bodySizeBytesMax) return this.#dispatch(line, block, noBytes, true)
+      if (lengthBytes > bodySizeBytesMax) return this.#dispatch(line, block, emptyBody, true)
       this.#output += 'HTTP/1.1 100 Continue\r\n\r\n'
     }
     const chunked = block.isChunked ? new ChunkedReader() : undefined
-    this.#incoming = { line, block, body: new BodyBytes(bodySizeBytesMax), chunked, leftBytes: lengthBytes }
+    this.#incoming = { line, block, body: new GrowableBodyBuffer(bodySizeBytesMax), chunked, leftBytes: lengthBytes }
     this.#wait('body', bodyTimeoutMs)
     return true
   }
@@ -448,7 +448,7 @@ export class Connection implements EvictableConnection {
 
   #writeBytes(bytes: Uint8Array): void {
     if (bytes.length <= joinedBytesMax) {
-      this.#output += latin1Of(bytes)
+      this.#output += decodeLatin1(bytes)
       return
     }
     this.#socket.cork()
@@ -522,7 +522,7 @@ export class Connection implements EvictableConnection {
 
   /** Sends an error response and closes. Returns true, which the parse loop takes as progress. */
   #refuse(refusal: ErrorResponse): true {
-    this.#output += refusalText(refusal)
+    this.#output += renderErrorResponse(refusal)
     this.#end()
     return true
   }
@@ -651,7 +651,7 @@ class FastExchange implements Exchange, ResponseStream {
   }
 
   header(name: string): string | undefined {
-    return fieldOf(this.#block, name)
+    return findHeaderValue(this.#block, name)
   }
 
   headers(): HttpHeaders {
@@ -684,7 +684,7 @@ class FastExchange implements Exchange, ResponseStream {
     if (this.#state === 'gone') return this
     assert(this.#state === 'open', 'an exchange is answered once')
     this.#state = 'streaming'
-    this.body = noBytes
+    this.body = emptyBody
     this.#connection.holdHead(this.target.length + this.#block.text.length)
     const hasBody = mayHaveBody(status)
     this.#isBodyless = !hasBody || this.method === 'HEAD'

@@ -12,9 +12,9 @@ import {
 import type { Agent as HttpsAgent } from 'node:https'
 import { isIP, type Socket } from 'node:net'
 import type { Logger } from '@cluster/prelude'
-import { hostOf } from './address.ts'
-import { errnoOf, HttpError, toHttpError } from './errors.ts'
-import { type HttpHeaders, headerPairsOf } from './handler.ts'
+import { urlHostname } from './address.ts'
+import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
+import { type HttpHeaders, rawHeadersToPairs } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
 import type { ClientTls } from './tls.ts'
 
@@ -60,7 +60,7 @@ export type HttpClient = AsyncDisposable & {
    * Sends one request. Redirects are not followed, and error statuses do not throw. A GET or HEAD is retried once if a
    * reused connection turns out to be closed.
    *
-   * @throws HttpError; `wasNotSent` tells whether the request may have arrived
+   * @throws HttpError; `isRequestNotSentError` tells whether the request may have arrived
    */
   readonly fetch: (request: FetchRequest) => Promise<FetchResponse>
   /** The IP addresses that each host resolved to at its most recent connection attempt. */
@@ -157,7 +157,7 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       // A reused socket is already connected. Adding listeners to it would leak one per request.
       if (outgoing.reusedSocket) isConnected = true
       else {
-        if (socketPath === undefined) noteAddresses(socket, hostOf(url), transport)
+        if (socketPath === undefined) noteAddresses(socket, urlHostname(url), transport)
         socket.once(isTls ? 'secureConnect' : 'connect', () => {
           isConnected = true
         })
@@ -202,7 +202,7 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
         kind: 'answered',
         response: {
           status: incoming.statusCode ?? 0,
-          headers: headerPairsOf(incoming.rawHeaders),
+          headers: rawHeadersToPairs(incoming.rawHeaders),
           body: readBody(incoming, place, idleTimeoutMs),
           discard: () => incoming.destroy(),
         },
@@ -268,7 +268,7 @@ async function* readBody(incoming: IncomingMessage, place: string, idleTimeoutMs
     }
     if (!incoming.complete) throw cutOff(place)
   } catch (error) {
-    throw errnoOf(error) === 'ECONNRESET' ? cutOff(place) : toHttpError(error, place)
+    throw systemErrorCode(error) === 'ECONNRESET' ? cutOff(place) : toHttpError(error, place)
   } finally {
     cancel?.()
   }

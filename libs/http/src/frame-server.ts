@@ -7,15 +7,15 @@ import { createServer as createTlsServer, request as httpsRequest } from 'node:h
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, type PeerCertificate, TLSSocket } from 'node:tls'
 import { type Logger, silentLogger } from '@cluster/prelude'
-import { hostOf, type ListenAddress, renderListenAddress } from './address.ts'
-import { processCapacity } from './capacity.ts'
-import { openConnectionTls } from './connection-tls.ts'
+import { type ListenAddress, renderListenAddress, urlHostname } from './address.ts'
+import { processConnectionLimiter } from './capacity.ts'
+import { createTlsOptionsProvider } from './connection-tls.ts'
 import { toHttpError } from './errors.ts'
 import { createFrameSender, FrameReader, type FrameSender } from './frame-stream.ts'
-import { boundAddress, listenerUrlOf, listenOn } from './listen-on.ts'
-import { createRefusalLog } from './refusal-log.ts'
+import { boundAddress, listenerBaseUrl, listenOn } from './listen-on.ts'
+import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
-import { skipIssuerDetails } from './server-certificates.ts'
+import { avoidNode20PeerCertCrash } from './server-certificates.ts'
 import type { ClientTls, ServerTls } from './tls.ts'
 import { limitHandshakes } from './tls-handshakes.ts'
 
@@ -23,7 +23,7 @@ import { limitHandshakes } from './tls-handshakes.ts'
 export type FrameHeaders = Readonly<Record<string, string | string[] | undefined>>
 
 /** The server's decision on an incoming stream. */
-export type FrameReception =
+export type FrameStreamAdmission =
   | { readonly kind: 'refuse'; readonly status: number; readonly reason: string }
   | {
       readonly kind: 'accept'
@@ -39,7 +39,7 @@ export type FrameServerOptions = {
   readonly protocol: string
   readonly frameBytesMax: number
   /** Accepts or refuses an incoming frame stream, given its request headers. @param close closes the stream */
-  readonly receive: (headers: FrameHeaders, close: () => void) => FrameReception
+  readonly receive: (headers: FrameHeaders, close: () => void) => FrameStreamAdmission
   /** Returns the JSON response to a plain GET, or undefined for 404. */
   readonly answer: (path: string) => { readonly headers: FrameHeaders; readonly body: string } | undefined
   readonly log?: Logger | undefined
@@ -49,17 +49,19 @@ const keepAliveMs = 10_000
 const handshakeTimeoutMs = 10_000
 
 /** Listens for frame streams. @throws HttpError if the address cannot be bound */
-export async function serveFrames(options: FrameServerOptions): Promise<HttpListener> {
+export async function serveFrameStreams(options: FrameServerOptions): Promise<HttpListener> {
   const { listen, tls, protocol, frameBytesMax, receive, answer, log = silentLogger } = options
-  const refusals = createRefusalLog(log, () => renderListenAddress(listen))
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
+  const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
+  const clients =
+    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
   // TCP keep-alive. Without it, a stream from a machine that lost power would stay open forever.
   const alive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
   const server =
     clients === undefined
       ? createServer(alive)
       : clients.guard(createTlsServer({ ...clients.options, ...alive, handshakeTimeout: handshakeTimeoutMs }))
-  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, processCapacity(), refusals)
+  const endHandshakes =
+    tls === undefined ? () => undefined : limitHandshakes(server, processConnectionLimiter(), refusals)
   const sockets = new Set<Duplex>()
   server.on('request', ({ method, url = '/' }, response) => {
     const found = method === 'GET' ? answer(url) : undefined
@@ -97,7 +99,7 @@ export async function serveFrames(options: FrameServerOptions): Promise<HttpList
     refusals.stop()
     await closed
   }
-  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: close }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: close }
 }
 
 export type FrameClientOptions = {
@@ -107,23 +109,23 @@ export type FrameClientOptions = {
   readonly protocol: string
   readonly headers: FrameHeaders
   readonly timeoutMs: number
-  /** Called once when the stream closes, and only after `openFrames` has resolved. */
+  /** Called once when the stream closes, and only after `openFrameStream` has resolved. */
   readonly onClose: () => void
 }
 
 /** The server refused the stream, with this status and reason. */
-export type RefusedStream = { readonly kind: 'refused'; readonly status: number; readonly reason: string }
-export type OpenedStream = { readonly kind: 'open'; readonly sender: FrameSender } | RefusedStream
+export type RefusedFrameStream = { readonly kind: 'refused'; readonly status: number; readonly reason: string }
+export type OpenFrameStreamResult = { readonly kind: 'open'; readonly sender: FrameSender } | RefusedFrameStream
 
 /**
- * Opens a stream to a server that runs `serveFrames`.
+ * Opens a stream to a server that runs `serveFrameStreams`.
  *
  * @throws HttpError if the server does not respond
  */
-export async function openFrames(options: FrameClientOptions): Promise<OpenedStream> {
+export async function openFrameStream(options: FrameClientOptions): Promise<OpenFrameStreamResult> {
   const { url, tls = {}, protocol, headers, timeoutMs, onClose } = options
   const isTls = url.startsWith('https:')
-  const secure = isTls ? await openConnectionTls(tls) : undefined
+  const secure = isTls ? await createTlsOptionsProvider(tls) : undefined
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown): void => reject(toHttpError(cause, url))
     const ask = isTls ? httpsRequest : httpRequest
@@ -136,7 +138,7 @@ export async function openFrames(options: FrameClientOptions): Promise<OpenedStr
     })
     const timer = setTimeout(() => request.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs)
     request.on('close', () => clearTimeout(timer))
-    request.on('socket', skipIssuerDetails)
+    request.on('socket', avoidNode20PeerCertCrash)
     request.on('error', fail)
     request.on('response', (response) => {
       response.setEncoding('utf8')
@@ -187,7 +189,7 @@ function followCertificates(
   let ours = shownFirst
   const look = async (): Promise<void> => {
     const options = current()
-    const isRefused = options.checkServerIdentity?.(hostOf(url), theirs) !== undefined
+    const isRefused = options.checkServerIdentity?.(urlHostname(url), theirs) !== undefined
     const next = isRefused || options.cert !== ours ? await probeHandshake(url, options, timeoutMs) : undefined
     if (next !== undefined) ours = options.cert
     if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
@@ -210,6 +212,6 @@ const probeHandshake = (
       resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
       socket.destroy()
     })
-    request.on('socket', skipIssuerDetails)
+    request.on('socket', avoidNode20PeerCertCrash)
     request.on('error', () => resolve(undefined)).end()
   })

@@ -4,7 +4,7 @@
  */
 import { HttpError } from './errors.ts'
 
-/** Headers in the order sent, with duplicates. Names can be in any case, so look them up with `headerOf`. */
+/** Headers in the order sent, with duplicates. Names can be in any case, so look them up with `getHeader`. */
 export type HttpHeaders = readonly (readonly [name: string, value: string])[]
 
 /** The client of a request. `certificate` is present only if it was verified. */
@@ -61,17 +61,17 @@ export type HttpResponse = { readonly status: number; readonly headers?: HttpHea
 export type Handler = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>
 
 /** The first value of a header, whatever the case of its name. */
-export function headerOf(headers: HttpHeaders, name: string): string | undefined {
+export function getHeader(headers: HttpHeaders, name: string): string | undefined {
   const wanted = name.toLowerCase()
   return headers.find(([candidate]) => candidate.toLowerCase() === wanted)?.[1]
 }
 
 /** Converts Node's `rawHeaders`, a flat list of names and values. */
-export const headerPairsOf = (raw: readonly string[]): HttpHeaders =>
+export const rawHeadersToPairs = (raw: readonly string[]): HttpHeaders =>
   Array.from({ length: raw.length / 2 }, (_, at) => [raw[at * 2] ?? '', raw[at * 2 + 1] ?? ''] as const)
 
 /** The size limit for reading a body. */
-export type ReadOptions = { readonly sizeBytesMax?: number }
+export type ReadBodyOptions = { readonly sizeBytesMax?: number }
 
 /**
  * A whole body as bytes.
@@ -80,7 +80,7 @@ export type ReadOptions = { readonly sizeBytesMax?: number }
  */
 export async function readBytes(
   body: AsyncIterable<Uint8Array>,
-  { sizeBytesMax = 16 * 1024 * 1024 }: ReadOptions = {},
+  { sizeBytesMax = 16 * 1024 * 1024 }: ReadBodyOptions = {},
 ): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let sizeBytes = 0
@@ -103,7 +103,7 @@ export async function readBytes(
  *
  * @throws HttpError `http/bad-request` when it is not UTF-8
  */
-export async function readText(body: AsyncIterable<Uint8Array>, options?: ReadOptions): Promise<string> {
+export async function readText(body: AsyncIterable<Uint8Array>, options?: ReadBodyOptions): Promise<string> {
   const bytes = await readBytes(body, options)
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
@@ -113,7 +113,7 @@ export async function readText(body: AsyncIterable<Uint8Array>, options?: ReadOp
 }
 
 /** Reads a body and parses it as JSON. Throws as `readText` does, and `http/bad-request` for invalid JSON. */
-export async function readJson(body: AsyncIterable<Uint8Array>, options?: ReadOptions): Promise<unknown> {
+export async function readJson(body: AsyncIterable<Uint8Array>, options?: ReadBodyOptions): Promise<unknown> {
   const text = await readText(body, options)
   try {
     return JSON.parse(text)

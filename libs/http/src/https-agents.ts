@@ -5,9 +5,9 @@
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { derChainOf, skipIssuerDetails } from './server-certificates.ts'
+import { avoidNode20PeerCertCrash, toDerCertificateChain } from './server-certificates.ts'
 import type { ClientTls } from './tls.ts'
-import { connectionOptions, TlsContext } from './tls-context.ts'
+import { TlsContext, tlsConnectOptions } from './tls-context.ts'
 
 export type HttpsAgents = {
   readonly current: () => { readonly request: typeof request; readonly agent: Agent }
@@ -17,7 +17,7 @@ export type HttpsAgents = {
 class HardenedAgent extends Agent {
   override createConnection(...given: Parameters<Agent['createConnection']>): ReturnType<Agent['createConnection']> {
     const socket = super.createConnection(...given)
-    if (socket) skipIssuerDetails(socket)
+    if (socket) avoidNode20PeerCertCrash(socket)
     return socket
   }
 }
@@ -27,14 +27,14 @@ export function openHttpsAgents(options: ClientTls, log: Logger | undefined): Ht
   const tls = new TlsContext(options, log)
   // No TLS session reuse: a resumed session would skip certificate verification.
   const openAgent = (): Agent =>
-    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...connectionOptions(tls, options) })
+    new HardenedAgent({ keepAlive: true, maxCachedSessions: 0, ...tlsConnectOptions(tls, options) })
   let used = tls.context()
   let agent = openAgent()
   /** Replaced pools that still have requests in flight. These finish, unless the server's certificate is revoked. */
   let retired: readonly Agent[] = []
   const isRevoked = (socket: TLSSocket): boolean => {
     if (!socket.authorized || socket.destroyed) return false
-    const verdict = tls.verifyPeer(derChainOf(socket.getPeerCertificate(true)), { purpose: 'server' })
+    const verdict = tls.verifyPeer(toDerCertificateChain(socket.getPeerCertificate(true)), { purpose: 'server' })
     return verdict.kind === 'refused' && verdict.refusal.kind === 'revoked'
   }
   return {

@@ -6,14 +6,14 @@
  */
 export {
   type InvalidAddress,
-  inheritedSockets,
   isLocalOnly,
   type ListenAddress,
   parseListenAddress,
   renderListenAddress,
+  socketActivationSockets,
 } from './address.ts'
-export type { BrowserAccess } from './browser-guard.ts'
-export { HttpError, type HttpErrorCode, wasNotSent } from './errors.ts'
+export type { AllowedHostsAndOrigins } from './browser-guard.ts'
+export { HttpError, type HttpErrorCode, isRequestNotSentError } from './errors.ts'
 export type {
   Exchange,
   ExchangeHandler,
@@ -31,16 +31,16 @@ export {
 export {
   bodyTooLarge,
   emptyResponse,
+  getHeader,
   type Handler,
   type HttpBody,
   type HttpHeaders,
   type HttpPeer,
   type HttpRequest,
   type HttpResponse,
-  headerOf,
   jsonResponse,
   type PeerCertificate,
-  type ReadOptions,
+  type ReadBodyOptions,
   readBytes,
   readJson,
   readText,
@@ -51,34 +51,34 @@ export { type HttpListener, type ServeLimits, type ServeOptions, serve } from '.
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'
 export {
   type ClientTls,
-  followTlsFiles,
-  machineCrlFile,
+  defaultCrlFileForCa,
   type PeerTls,
+  readReloadableTlsFiles,
   readTlsFiles,
   type ServerTls,
   type TlsCredentials,
   type TlsFiles,
   tlsWarnings,
 } from './tls.ts'
-export { throughWebProxy } from './web-proxy.ts'
+export { withHttpProxy } from './web-proxy.ts'
 
 // For other @cluster packages: frame streams, process limits, socket errors, and the log of refused clients.
 
-export { hostOf } from './address.ts'
+export { urlHostname } from './address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
-export { openConnectionTls } from './connection-tls.ts'
-export { errnoOf, toHttpError } from './errors.ts'
+export { createTlsOptionsProvider } from './connection-tls.ts'
+export { systemErrorCode, toHttpError } from './errors.ts'
 export {
   type FrameClientOptions,
   type FrameHeaders,
-  type FrameReception,
   type FrameServerOptions,
-  openFrames,
-  serveFrames,
+  type FrameStreamAdmission,
+  openFrameStream,
+  serveFrameStreams,
 } from './frame-server.ts'
 export type { FrameSender } from './frame-stream.ts'
 export { isIpAddress } from './ip-address.ts'
-export { exchangeLimits, processLimits, serveLimits } from './limits.ts'
-export { createRefusalLog, type RefusalLog } from './refusal-log.ts'
-export { skipIssuerDetails } from './server-certificates.ts'
+export { defaultExchangeLimits, defaultServeLimits, processWideListenerLimits } from './limits.ts'
+export { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
+export { avoidNode20PeerCertCrash } from './server-certificates.ts'
 export { statusText } from './status-text.ts'

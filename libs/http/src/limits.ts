@@ -5,7 +5,7 @@
 const mebibyte = 1024 * 1024
 
 /** The defaults of `serveExchanges`, which serves the store's API. */
-export const exchangeLimits = {
+export const defaultExchangeLimits = {
   headSizeBytesMax: mebibyte,
   bodySizeBytesMax: 10 * mebibyte + 64 * 1024,
   headTimeoutMs: 10_000,
@@ -24,7 +24,7 @@ export const exchangeLimits = {
 } as const
 
 /** The defaults of `serve`, which serves fleetd's API. */
-export const serveLimits = {
+export const defaultServeLimits = {
   headerSizeBytesMax: 16 * 1024,
   bodySizeBytesMax: 16 * mebibyte,
   headTimeoutMs: 10_000,
@@ -35,7 +35,7 @@ export const serveLimits = {
 } as const
 
 /** The limits of all listeners of a process together. */
-export const processLimits = {
+export const processWideListenerLimits = {
   /** The file descriptors that are reserved for the log, snapshots and other files. */
   descriptorsKept: 150,
   /** The maximum number of concurrent TLS handshakes. A further one aborts the oldest. */

@@ -5,7 +5,7 @@ import { connect, type Server } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
 import type { Logger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
-import { errnoOf, HttpError, toHttpError } from './errors.ts'
+import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
 
 /**
  * Starts listening. A stale unix socket file is replaced.
@@ -17,7 +17,7 @@ export async function listenOn(server: Server, listen: ListenAddress): Promise<v
   try {
     await tryListen(server, listen)
   } catch (error) {
-    if (listen.kind !== 'unix' || errnoOf(error) !== 'EADDRINUSE') throw toHttpError(error, place)
+    if (listen.kind !== 'unix' || systemErrorCode(error) !== 'EADDRINUSE') throw toHttpError(error, place)
     await removeStaleSocket(listen.path)
     await tryListen(server, listen).catch((again) => {
       throw toHttpError(again, place)
@@ -90,7 +90,7 @@ const isSocketInUse = (path: string): Promise<boolean> =>
     })
     // Only ECONNREFUSED proves that the socket is stale. With another error (a full backlog, no permission), a server
     // may be running.
-    socket.once('error', (error) => resolve(errnoOf(error) !== 'ECONNREFUSED'))
+    socket.once('error', (error) => resolve(systemErrorCode(error) !== 'ECONNREFUSED'))
   })
 
 /** The address that a server is bound to, with the actual port if port 0 was requested. */
@@ -102,7 +102,7 @@ export function boundAddress(server: Server, listen: ListenAddress): ListenAddre
 }
 
 /** The base URL for clients on this machine, or `unix://PATH` for a unix socket. */
-export function listenerUrlOf(address: ListenAddress, isTls: boolean): string {
+export function listenerBaseUrl(address: ListenAddress, isTls: boolean): string {
   if (address.kind !== 'tcp') return renderListenAddress(address)
   const host = address.host === '0.0.0.0' ? '127.0.0.1' : address.host === '::' ? '::1' : address.host
   return `${isTls ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${address.port}`

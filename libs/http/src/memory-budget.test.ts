@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { MemoryBudget, type MemoryHolder } from './memory-budget.ts'
+import { MemoryBudget, type MemoryBudgetConsumer } from './memory-budget.ts'
 
 describe('a budget of memory for all clients', () => {
   const start = (sizeBytesMax: number) => {
     const budget = new MemoryBudget(sizeBytesMax)
     const gone: string[] = []
-    const holder = (name: string): MemoryHolder => ({ evict: () => gone.push(name) })
+    const holder = (name: string): MemoryBudgetConsumer => ({ evict: () => gone.push(name) })
     return { budget, gone, holder }
   }
 

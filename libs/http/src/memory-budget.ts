@@ -1,7 +1,7 @@
 /** A limit on the total memory that a process holds for its clients. */
 
 /** A connection or request that holds memory for a client. */
-export type MemoryHolder = {
+export type MemoryBudgetConsumer = {
   /**
    * Called when the budget is exceeded: frees this client's buffers, disconnecting it if needed. It is already
    * untracked.
@@ -17,7 +17,7 @@ type Held = { readonly ownBytes: number; readonly shared: ArrayBufferLike | unde
  */
 export class MemoryBudget {
   readonly #sizeBytesMax: number
-  readonly #held = new Map<MemoryHolder, Held>()
+  readonly #held = new Map<MemoryBudgetConsumer, Held>()
   /** Reference counts of shared buffers, each of which is counted once. */
   readonly #holders = new Map<ArrayBufferLike, number>()
   #sizeBytes = 0
@@ -36,7 +36,7 @@ export class MemoryBudget {
    * @param ownBytes memory that only this holder has
    * @param shared a buffer that other holders may have too
    */
-  hold(holder: MemoryHolder, ownBytes: number, shared?: Uint8Array): void {
+  hold(holder: MemoryBudgetConsumer, ownBytes: number, shared?: Uint8Array): void {
     const before = this.#held.get(holder)
     const memory = shared?.buffer
     this.#sizeBytes += ownBytes - (before?.ownBytes ?? 0)
@@ -56,7 +56,7 @@ export class MemoryBudget {
   /**
    * Stops counting a connection's or request's memory. If it buffers data again later, it is the last to be evicted.
    */
-  leave(holder: MemoryHolder): void {
+  leave(holder: MemoryBudgetConsumer): void {
     const before = this.#held.get(holder)
     if (before === undefined) return
     this.#held.delete(holder)

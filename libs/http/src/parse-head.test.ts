@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { fieldOf, parseHeaderBlock, parseRequestLine } from './parse-head.ts'
+import { findHeaderValue, parseHeaderBlock, parseRequestLine } from './parse-head.ts'
 
 const lineOf = (text: string) => parseRequestLine(text, 0, text.length)
 
@@ -57,9 +57,9 @@ describe('parseHeaderBlock', () => {
         if (block.kind === 'refusal') throw new Error(block.reason)
         for (const [name] of list) {
           const first = list.find((other) => other[0].toLowerCase() === name.toLowerCase())
-          expect(fieldOf(block, name.toLowerCase())).toBe(first?.[2])
+          expect(findHeaderValue(block, name.toLowerCase())).toBe(first?.[2])
         }
-        expect(fieldOf(block, 'no such name')).toBeUndefined()
+        expect(findHeaderValue(block, 'no such name')).toBeUndefined()
       }),
     )
   })

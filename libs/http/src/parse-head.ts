@@ -41,25 +41,25 @@ export type HeaderBlock = {
   readonly expects: 'nothing' | 'continue' | 'unknown'
 }
 
-export const refusal = (status: number, reason: string, remedy?: string): ErrorResponse =>
+export const createErrorResponse = (status: number, reason: string, remedy?: string): ErrorResponse =>
   remedy === undefined ? { kind: 'refusal', status, reason } : { kind: 'refusal', status, reason, remedy }
 
 /** The response to input that cannot be parsed. */
-export const badRequest = refusal(400, 'Bad Request')
-export const headTooLong = refusal(431, 'Request Header Fields Too Large')
-export const requestTooSlow = refusal(408, 'Request Timeout')
-export const tooManyConnections = refusal(503, 'Service Unavailable: too many connections')
-export const tooMuchIncoming = refusal(503, 'Service Unavailable: too many large requests at once')
-const missingHost = refusal(400, 'Bad Request: missing required Host header')
-const malformedHost = refusal(400, 'Bad Request: malformed Host header')
-const invalidName = refusal(400, 'Bad Request: invalid header name')
-const invalidValue = refusal(400, 'Bad Request: invalid header value')
-const badLength = refusal(400, 'Bad Request: bad Content-Length')
-const lengthAndChunked = refusal(400, 'Bad Request: both Content-Length and Transfer-Encoding')
-const chunkedBefore11 = refusal(400, 'Bad Request: Transfer-Encoding in HTTP/1.0')
-const unsupportedEncoding = refusal(501, 'Not Implemented: unsupported transfer encoding')
-export const unsupportedVersion = refusal(505, 'HTTP Version Not Supported: unsupported protocol version')
-const unknownExpectation = refusal(417, 'Expectation Failed')
+export const badRequest = createErrorResponse(400, 'Bad Request')
+export const headersTooLarge = createErrorResponse(431, 'Request Header Fields Too Large')
+export const requestTooSlow = createErrorResponse(408, 'Request Timeout')
+export const tooManyConnections = createErrorResponse(503, 'Service Unavailable: too many connections')
+export const tooManyLargeRequests = createErrorResponse(503, 'Service Unavailable: too many large requests at once')
+const missingHost = createErrorResponse(400, 'Bad Request: missing required Host header')
+const malformedHost = createErrorResponse(400, 'Bad Request: malformed Host header')
+const invalidName = createErrorResponse(400, 'Bad Request: invalid header name')
+const invalidValue = createErrorResponse(400, 'Bad Request: invalid header value')
+const badLength = createErrorResponse(400, 'Bad Request: bad Content-Length')
+const lengthAndChunked = createErrorResponse(400, 'Bad Request: both Content-Length and Transfer-Encoding')
+const chunkedBefore11 = createErrorResponse(400, 'Bad Request: Transfer-Encoding in HTTP/1.0')
+const unsupportedEncoding = createErrorResponse(501, 'Not Implemented: unsupported transfer encoding')
+export const unsupportedVersion = createErrorResponse(505, 'HTTP Version Not Supported: unsupported protocol version')
+const unknownExpectation = createErrorResponse(417, 'Expectation Failed')
 
 const tokenCharacter = 1
 const valueCharacter = 2
@@ -112,7 +112,7 @@ export function parseRequestLine(text: string, from: number, to: number): Reques
   if (typeof minorVersion !== 'number') return minorVersion
   const method = methodOf(text, from, methodEnd)
   if (method === undefined || !isAll(text, methodEnd + 1, targetEnd, targetCharacter)) return badRequest
-  const target = targetOf(text.slice(methodEnd + 1, targetEnd))
+  const target = parseRequestTarget(text.slice(methodEnd + 1, targetEnd))
   if (target === undefined) return badRequest
   return { kind: 'line', method, target, minorVersion }
 }
@@ -138,7 +138,7 @@ function methodOf(text: string, from: number, to: number): string | undefined {
 }
 
 /** The path and query of a request target. Undefined if it has no path, or a bad percent escape. */
-export function targetOf(sent: string): string | undefined {
+export function parseRequestTarget(sent: string): string | undefined {
   const target = sent.charCodeAt(0) === 0x2f ? sent : pathOfAbsolute(sent)
   return target === undefined || (target.includes('%') && !hasValidEscapes(target)) ? undefined : target
 }
@@ -237,7 +237,7 @@ export function parseHeaderBlock(text: string): HeaderBlock | ErrorResponse {
 }
 
 /** The checks that need both the request line and the headers. Returns the error response, if any. */
-export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): ErrorResponse | undefined {
+export function validateRequestHead({ minorVersion }: RequestLine, block: HeaderBlock): ErrorResponse | undefined {
   if (minorVersion === 1) {
     if (block.hostCount === 0) return missingHost
     return block.expects === 'unknown' ? unknownExpectation : undefined
@@ -246,7 +246,7 @@ export function refusalOf({ minorVersion }: RequestLine, block: HeaderBlock): Er
 }
 
 /** The first value of a header by its lower-case name, without surrounding whitespace. */
-export function fieldOf({ text, positions }: HeaderBlock, name: string): string | undefined {
+export function findHeaderValue({ text, positions }: HeaderBlock, name: string): string | undefined {
   for (let at = 0; at < positions.length; at += 4) {
     const from = positions[at] ?? 0
     if ((positions[at + 1] ?? 0) - from === name.length && isNamed(text, from, name)) {

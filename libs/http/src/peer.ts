@@ -5,7 +5,7 @@ import type { HttpPeer, PeerCertificate } from './handler.ts'
 /** The verified certificate of each socket. This is the only source of a peer's certificate identity. */
 const accepted = new WeakMap<Socket, PeerCertificate>()
 
-export const rememberPeer = (socket: Socket, certificate: PeerCertificate): void => {
+export const cachePeerCertificate = (socket: Socket, certificate: PeerCertificate): void => {
   accepted.set(socket, certificate)
 }
 
@@ -15,7 +15,7 @@ export const rememberPeer = (socket: Socket, certificate: PeerCertificate): void
  * @param isUnix whether the listener is a unix socket. The socket cannot tell, because a TCP socket that was reset has
  *   no address either, and its request is still handled
  */
-export function peerOf(socket: Socket, isUnix: boolean): HttpPeer {
+export function identifySocketPeer(socket: Socket, isUnix: boolean): HttpPeer {
   if (isUnix) return { kind: 'unix' }
   const { remoteAddress: address = '', remotePort: port = 0 } = socket
   const certificate = accepted.get(socket)

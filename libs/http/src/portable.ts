@@ -2,14 +2,14 @@
  * The part of this package that opens no socket: what a request handler needs. It runs in a browser too.
  * @packageDocumentation
  */
-export { hostOf, isLocalOnly, type ListenAddress, renderListenAddress } from './address.ts'
+export { isLocalOnly, type ListenAddress, renderListenAddress, urlHostname } from './address.ts'
 export { HttpError } from './errors.ts'
 export {
+  getHeader,
   type Handler,
   type HttpBody,
   type HttpHeaders,
   type HttpRequest,
   type HttpResponse,
-  headerOf,
   readText,
 } from './handler.ts'

@@ -6,7 +6,7 @@ import type { LogFields, Logger } from '@cluster/prelude'
 
 const lineEveryMs = 60_000
 
-export type RefusalLog = {
+export type RefusedConnectionLog = {
   /**
    * @param reason the key by which refusals are counted; it must have few distinct values
    * @param details fields about this client; a summary line shows those of the last one
@@ -16,11 +16,11 @@ export type RefusalLog = {
 }
 
 /** @param setTimer like `setTimeout`, but the timer must not keep the process alive */
-export function createRefusalLog(
+export function createRefusedConnectionLog(
   log: Logger,
   listener: () => string,
   setTimer = (task: () => void, delayMs: number) => setTimeout(task, delayMs).unref(),
-): RefusalLog {
+): RefusedConnectionLog {
   const counts = new Map<string, { count: number; last: LogFields }>()
   let timer: NodeJS.Timeout | undefined
 

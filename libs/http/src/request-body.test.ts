@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BodyBytes, ChunkedReader } from './request-body.ts'
+import { ChunkedReader, GrowableBodyBuffer } from './request-body.ts'
 
 /** Shows input in pieces, what was not read again with the next, as a connection does. */
 function readInPieces(text: string, sizes: readonly number[], sizeBytesMax = 1000) {
-  const body = new BodyBytes(sizeBytesMax)
+  const body = new GrowableBodyBuffer(sizeBytesMax)
   const reader = new ChunkedReader()
   const input = Buffer.from(text, 'latin1')
   let from = 0

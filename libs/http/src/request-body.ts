@@ -9,7 +9,7 @@ const chunkLine =
   /^([0-9a-f]{1,12})((?:;[\w!#$%&'*+.^`|~-]+(?:=(?:[\w!#$%&'*+.^`|~-]+|"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"))?)*)$/i
 
 /** The empty body. */
-export const noBytes: Uint8Array = new Uint8Array(0)
+export const emptyBody: Uint8Array = new Uint8Array(0)
 
 /** The maximum length of a chunk-size line, including extensions. */
 const chunkLineBytesMax = 4096
@@ -20,9 +20,9 @@ const chunkExtrasBytesMax = 16 * 1024
  * A body buffer that doubles as data arrives. It ignores Content-Length, so a client cannot make the server allocate
  * much more than it has sent.
  */
-export class BodyBytes {
+export class GrowableBodyBuffer {
   readonly #sizeBytesMax: number
-  #bytes = noBytes
+  #bytes = emptyBody
   #sizeBytes = 0
   #isCut = false
 
@@ -67,7 +67,7 @@ export class BodyBytes {
  * The result of decoding some input. With `more`, the caller must pass the bytes after `readTo` again, together with
  * new input.
  */
-export type ChunkedProgress =
+export type ChunkedDecodeResult =
   | { readonly kind: 'more'; readonly readTo: number }
   | { readonly kind: 'done'; readonly readTo: number }
   | ErrorResponse
@@ -84,7 +84,7 @@ export class ChunkedReader {
   #extrasBytes = 0
   #trailers = ''
 
-  read(input: Buffer, from: number, to: number, body: BodyBytes): ChunkedProgress {
+  read(input: Buffer, from: number, to: number, body: GrowableBodyBuffer): ChunkedDecodeResult {
     let at = from
     for (;;) {
       switch (this.#awaits) {

@@ -3,6 +3,6 @@
  * that programs can bundle it as a separate file.
  */
 
-export { createClientAuth } from './client-auth.ts'
+export { createClientCertVerifier } from './client-auth.ts'
 export { openHttpsAgents } from './https-agents.ts'
-export { connectionOptions, TlsContext } from './tls-context.ts'
+export { TlsContext, tlsConnectOptions } from './tls-context.ts'

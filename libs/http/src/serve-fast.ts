@@ -4,14 +4,14 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from './address.ts'
-import { createBrowserGuard } from './browser-guard.ts'
-import { evictOneIdle, processCapacity } from './capacity.ts'
-import { Deadlines } from './deadlines.ts'
-import { type ExchangeHandler, type ExchangeServeOptions, fullLimits } from './exchange.ts'
+import { createHostOriginCheck } from './browser-guard.ts'
+import { evictOldestIdleConnection, processConnectionLimiter } from './capacity.ts'
+import { DeadlineTracker } from './deadlines.ts'
+import { type ExchangeHandler, type ExchangeServeOptions, withDefaultExchangeLimits } from './exchange.ts'
 import { Connection, type ConnectionContext } from './fast-connection.ts'
-import { listenerUrlOf, startListening } from './listen-on.ts'
+import { listenerBaseUrl, startListening } from './listen-on.ts'
 import { tooManyConnections } from './parse-head.ts'
-import { createRefusalLog } from './refusal-log.ts'
+import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 import { limitHandshakes } from './tls-handshakes.ts'
 
@@ -30,20 +30,20 @@ const idleChecksPerTimeout = 4
  * @throws HttpError `http/address-in-use`, `http/permission-denied`, `http/unreachable`, `http/failed`
  */
 export async function serveExchanges(handler: ExchangeHandler, options: ExchangeServeOptions): Promise<HttpListener> {
-  const { listen, tls, access = {}, capacity = processCapacity(), log = silentLogger } = options
-  const limits = fullLimits(options.limits ?? {})
+  const { listen, tls, access = {}, capacity = processConnectionLimiter(), log = silentLogger } = options
+  const limits = withDefaultExchangeLimits(options.limits ?? {})
   const shortestMs = Math.min(limits.headTimeoutMs, limits.bodyTimeoutMs, limits.stallTimeoutMs)
-  const refusals = createRefusalLog(log, () => renderListenAddress(listen))
+  const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
   const context: ConnectionContext = {
     handler,
     limits,
     capacity,
     refusals,
     log,
-    deadlines: new Deadlines<Connection>(Math.max(10, Math.min(500, Math.floor(shortestMs / 4)))),
+    deadlines: new DeadlineTracker<Connection>(Math.max(10, Math.min(500, Math.floor(shortestMs / 4)))),
     recentBlocks: [],
     open: new Set(),
-    guard: createBrowserGuard(listen, listen, tls !== undefined, access),
+    guard: createHostOriginCheck(listen, listen, tls !== undefined, access),
     isUnix: listen.kind === 'unix',
     isClosing: false,
   }
@@ -52,7 +52,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     if (socket.destroyed) return
     const beyondOwn = context.open.size + 1 - limits.connectionsMax
     const beyond = Math.max(beyondOwn, capacity.connectionCount + 1 - capacity.connectionsMax)
-    if (beyond <= 0 || (beyondOwn > 0 ? evictOneIdle(context.open) : capacity.evictIdleConnection())) {
+    if (beyond <= 0 || (beyondOwn > 0 ? evictOldestIdleConnection(context.open) : capacity.evictIdleConnection())) {
       new Connection(socket, context)
       return
     }
@@ -67,14 +67,15 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     keepAlive: true,
     keepAliveInitialDelay: tcpKeepAliveMs,
   }
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
+  const clients =
+    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
   const tlsOptions = { ...socketOptions, ...clients?.options, handshakeTimeout: limits.headTimeoutMs }
   const server: Server =
     clients?.guard(createTlsServer(tlsOptions, onConnection)) ?? createServer(socketOptions, onConnection)
   const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, capacity, refusals)
   const address = await startListening(server, listen, log)
   context.isUnix = address.kind === 'unix'
-  context.guard = createBrowserGuard(listen, address, tls !== undefined, access)
+  context.guard = createHostOriginCheck(listen, address, tls !== undefined, access)
 
   const lookForSilent = setInterval(() => {
     for (const connection of context.open) connection.closeAfterIdleChecks(idleChecksPerTimeout)
@@ -93,5 +94,5 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     await closed
     clearTimeout(timer)
   }
-  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }

@@ -7,30 +7,30 @@ import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
-import { type BrowserGuard, createBrowserGuard } from './browser-guard.ts'
-import { type Capacity, processCapacity } from './capacity.ts'
-import { errnoOf } from './errors.ts'
+import { createHostOriginCheck, type HostOriginCheck } from './browser-guard.ts'
+import { type ConnectionLimiter, processConnectionLimiter } from './capacity.ts'
+import { systemErrorCode } from './errors.ts'
 import type { ExchangeServeOptions } from './exchange.ts'
 import {
   bodyTooLarge,
+  getHeader,
   type Handler,
   type HttpPeer,
   type HttpRequest,
   type HttpResponse,
-  headerOf,
-  headerPairsOf,
+  rawHeadersToPairs,
   textResponse,
 } from './handler.ts'
-import { serveLimits } from './limits.ts'
-import { listenerUrlOf, startListening } from './listen-on.ts'
-import type { MemoryHolder } from './memory-budget.ts'
-import { tooMuchIncoming } from './parse-head.ts'
-import { peerOf } from './peer.ts'
-import { createRefusalLog, type RefusalLog } from './refusal-log.ts'
+import { defaultServeLimits } from './limits.ts'
+import { listenerBaseUrl, startListening } from './listen-on.ts'
+import type { MemoryBudgetConsumer } from './memory-budget.ts'
+import { tooManyLargeRequests } from './parse-head.ts'
+import { identifySocketPeer } from './peer.ts'
+import { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
 import { limitHandshakes } from './tls-handshakes.ts'
-import { mayHaveBody, refusalBody, refusalText } from './write-response.ts'
+import { mayHaveBody, renderErrorBody, renderErrorResponse } from './write-response.ts'
 
-/** The limits of a listener. The defaults are in `serveLimits`. */
+/** The limits of a listener. The defaults are in `defaultServeLimits`. */
 export type ServeLimits = {
   /** The maximum size of the request line and headers. A larger head gets 431. */
   readonly headerSizeBytesMax?: number
@@ -74,12 +74,12 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     listen,
     tls,
     access = {},
-    capacity = processCapacity(),
+    capacity = processConnectionLimiter(),
     log = silentLogger,
     onError = answerToError,
   } = serveOptions
-  const limits = { ...serveLimits, ...serveOptions.limits }
-  const refusals = createRefusalLog(log, () => renderListenAddress(listen))
+  const limits = { ...defaultServeLimits, ...serveOptions.limits }
+  const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
   const forced = new AbortController()
   let isClosing = false
   const options = {
@@ -94,7 +94,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     insecureHTTPParser: false,
   }
   const contextAt = (address: ListenAddress): AnswerContext => {
-    const guard = createBrowserGuard(listen, address, tls !== undefined, access)
+    const guard = createHostOriginCheck(listen, address, tls !== undefined, access)
     return { guard, isUnix: address.kind === 'unix', limits, capacity, refusals, forced: forced.signal, log, onError }
   }
   // Set before listening, because a request can arrive before `listenOn` resolves.
@@ -106,7 +106,8 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     })
     void answer(handler, incoming, outgoing, context)
   }
-  const clients = tls === undefined ? undefined : (await import('./secure.ts')).createClientAuth(tls, refusals, log)
+  const clients =
+    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
   const server: Server =
     clients === undefined
       ? createHttpServer(options, onRequest)
@@ -143,15 +144,15 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     clearTimeout(timer)
     forced.abort()
   }
-  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
 type AnswerContext = {
-  readonly guard: BrowserGuard
+  readonly guard: HostOriginCheck
   readonly isUnix: boolean
   readonly limits: Required<ServeLimits>
-  readonly capacity: Capacity
-  readonly refusals: RefusalLog
+  readonly capacity: ConnectionLimiter
+  readonly refusals: RefusedConnectionLog
   readonly forced: AbortSignal
   readonly log: Logger
   readonly onError: (error: unknown, request: HttpRequest) => HttpResponse
@@ -172,14 +173,14 @@ async function answer(
     capacity.incoming.leave(body)
     capacity.outgoing.leave(unread)
   })
-  const body: MemoryHolder = {
+  const body: MemoryBudgetConsumer = {
     evict: () => {
-      refusals.add(tooMuchIncoming.reason, incoming.socket.remoteAddress)
+      refusals.add(tooManyLargeRequests.reason, incoming.socket.remoteAddress)
       gone.abort()
-      incoming.socket.end(refusalText(tooMuchIncoming))
+      incoming.socket.end(renderErrorResponse(tooManyLargeRequests))
     },
   }
-  const unread: MemoryHolder = { evict: () => outgoing.destroy() }
+  const unread: MemoryBudgetConsumer = { evict: () => outgoing.destroy() }
   // A client that disconnects during a request is not a server error.
   incoming.on('error', () => undefined)
   outgoing.on('error', () => undefined)
@@ -188,10 +189,14 @@ async function answer(
   if (refusal !== undefined) refusals.add(refusal.reason, incoming.socket.remoteAddress)
   const request: ReadRequest =
     refusal === undefined
-      ? requestOf(incoming, peerOf(incoming.socket, isUnix), limits.bodySizeBytesMax, gone.signal, (sizeBytes) =>
-          capacity.incoming.hold(body, sizeBytes),
+      ? requestOf(
+          incoming,
+          identifySocketPeer(incoming.socket, isUnix),
+          limits.bodySizeBytesMax,
+          gone.signal,
+          (sizeBytes) => capacity.incoming.hold(body, sizeBytes),
         )
-      : { kind: 'refused', answer: textResponse(refusal.status, refusalBody(refusal)) }
+      : { kind: 'refused', answer: textResponse(refusal.status, renderErrorBody(refusal)) }
   let response: HttpResponse
   try {
     response = request.kind === 'valid' ? await handler(request.value) : request.answer
@@ -227,7 +232,7 @@ async function respond(response: HttpResponse, incoming: IncomingMessage, outgoi
   // Do not drain for a streamed response, which may still be reading the request body.
   if (isWhole && !incoming.complete) await drain(incoming)
 
-  if (isWhole && mayHaveBody(status) && headerOf(headers, 'content-length') === undefined) {
+  if (isWhole && mayHaveBody(status) && getHeader(headers, 'content-length') === undefined) {
     flat.push('Content-Length', String(body === undefined ? 0 : Buffer.byteLength(body)))
   }
   // Close the connection, because the unread rest of the request would be parsed as the next request.
@@ -293,7 +298,7 @@ function requestOf(
   if (lengthBytes > bodySizeBytesMax) {
     return { kind: 'refused', answer: textResponse(413, bodyTooLarge(bodySizeBytesMax).message) }
   }
-  const headers = headerPairsOf(incoming.rawHeaders)
+  const headers = rawHeadersToPairs(incoming.rawHeaders)
   const value: HttpRequest = {
     method: incoming.method ?? '',
     target,
@@ -338,14 +343,17 @@ const answerToError = (error: unknown): HttpResponse => {
 }
 
 const errorFields = (error: unknown): Readonly<Record<string, unknown>> => ({
-  code: isClusterError(error) ? error.code : errnoOf(error),
+  code: isClusterError(error) ? error.code : systemErrorCode(error),
   reason: error instanceof Error ? error.message : String(error),
 })
 
 /** Responds to input that Node's parser rejected, if the socket is still writable. */
 function refuse(error: Error, socket: Duplex): void {
-  if (!socket.writable || errnoOf(error) === 'ECONNRESET') return void socket.destroy()
-  const [status, text] = refusals[errnoOf(error) ?? ''] ?? ['400 Bad Request', `not valid HTTP: ${error.message}`]
+  if (!socket.writable || systemErrorCode(error) === 'ECONNRESET') return void socket.destroy()
+  const [status, text] = refusals[systemErrorCode(error) ?? ''] ?? [
+    '400 Bad Request',
+    `not valid HTTP: ${error.message}`,
+  ]
   const body = `${text}\n`
   socket.end(
     `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,

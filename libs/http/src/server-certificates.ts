@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect, type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
-import { hostOf } from './address.ts'
+import { urlHostname } from './address.ts'
 import { HttpError, toHttpError } from './errors.ts'
 import type { ClientTls } from './tls.ts'
 
@@ -24,7 +24,7 @@ export async function fetchServerCertificates(
   { tls: { key, cert } = {}, timeoutMs = 10_000 }: ServerCertificatesOptions = {},
 ): Promise<readonly Uint8Array[]> {
   const { port, host: place } = new URL(url)
-  const host = hostOf(url)
+  const host = urlHostname(url)
   const named = isIP(host) === 0 ? { servername: host } : {}
   const own = key === undefined || cert === undefined ? {} : { key, cert }
   const timeout = AbortSignal.timeout(timeoutMs)
@@ -34,7 +34,7 @@ export async function fetchServerCertificates(
     // With TLS 1.3, a server rejects a missing client certificate only after the handshake, when its chain is already
     // known.
     socket.on('error', () => undefined)
-    return peerChainOf(socket)
+    return peerCertificateChain(socket)
   } catch (error) {
     if (!timeout.aborted) throw toHttpError(error, place)
     throw new HttpError('http/connect-timeout', `${place} did not finish the handshake within ${timeoutMs} ms`, {
@@ -52,7 +52,7 @@ const chainLengthMax = 16
  * The chain that the peer sent, as DER, with its own certificate first. On a client socket, Node 20 returns it only
  * once.
  */
-export function peerChainOf(socket: TLSSocket): readonly Uint8Array[] {
+export function peerCertificateChain(socket: TLSSocket): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one = socket.getPeerX509Certificate()
   while (one !== undefined && chain.length < chainLengthMax) {
@@ -68,12 +68,12 @@ export function peerChainOf(socket: TLSSocket): readonly Uint8Array[] {
  * a client socket before the handshake: `getPeerCertificate` then converts only the server's own certificate, and
  * issuers have only `raw`.
  */
-export function skipIssuerDetails(socket: Duplex): void {
+export function avoidNode20PeerCertCrash(socket: Duplex): void {
   if (!(socket instanceof TLSSocket)) return
   let shown: object | undefined
   const read = (target: TLSSocket): object => ({
     ...TLSSocket.prototype.getPeerCertificate.call(target, false),
-    issuerCertificate: peerChainOf(target)
+    issuerCertificate: peerCertificateChain(target)
       .slice(1)
       .reduceRight<object | undefined>((issuerCertificate, raw) => ({ raw, issuerCertificate }), undefined),
   })
@@ -87,7 +87,7 @@ export function skipIssuerDetails(socket: Duplex): void {
 }
 
 /** The DER of a peer certificate and of its issuers. */
-export function derChainOf(first: PeerCertificate | DetailedPeerCertificate): readonly Uint8Array[] {
+export function toDerCertificateChain(first: PeerCertificate | DetailedPeerCertificate): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one: PeerCertificate | DetailedPeerCertificate | undefined = first
   // A root is its own issuer.

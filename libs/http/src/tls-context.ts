@@ -12,20 +12,20 @@ import {
   type CertificateFinding,
   type CertificateFindingKind,
   check,
-  type Purpose,
   type RevocationList,
   readCertificate,
   readCertificates,
   readRevocationLists,
   renderName,
   renderTrustStore,
+  type TlsKeyPurpose,
 } from '@cluster/pki'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
-import { derChainOf } from './server-certificates.ts'
-import { type ClientTls, loadTlsFiles, orTlsFileError, type TlsCredentials, type TlsFiles } from './tls.ts'
+import { toDerCertificateChain } from './server-certificates.ts'
+import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles, wrapTlsFileErrors } from './tls.ts'
 
 /** The reason why a peer's certificate is refused. */
-export type PeerRefusal = {
+export type PeerCertRejection = {
   readonly kind: CertificateFindingKind | 'missing' | 'malformed'
   /** Names the certificate and its problem. */
   readonly message: string
@@ -34,12 +34,12 @@ export type PeerRefusal = {
 }
 
 /** The peer's verified certificate, or the reason for refusing it. */
-export type PeerVerdict =
+export type PeerCertVerdict =
   | { readonly kind: 'accepted'; readonly certificate: Certificate }
-  | { readonly kind: 'refused'; readonly refusal: PeerRefusal }
+  | { readonly kind: 'refused'; readonly refusal: PeerCertRejection }
 
 export type VerifyPeerOptions = {
-  readonly purpose: Purpose
+  readonly purpose: TlsKeyPurpose
   /** The host name or IP address that the client connected to. */
   readonly name?: string | undefined
   /** OpenSSL's reason if it refused the chain. The verdict is then a refusal, and the checks here only explain it. */
@@ -90,16 +90,16 @@ export class TlsContext {
    *
    * @param chain DER: the peer's certificate, then the issuers that it sent
    */
-  verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerVerdict {
+  verifyPeer(chain: readonly Uint8Array[], { purpose, name, opensslError }: VerifyPeerOptions): PeerCertVerdict {
     let shown: readonly Certificate[]
     try {
       shown = chain.map((one) => readCertificate(one))
     } catch (error) {
-      return refusedVerdict('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
+      return rejectedCertVerdict('malformed', `it cannot be read: ${describeError(error).join('; ')}`, issueAgain)
     }
     const [certificate, ...intermediates] = shown
     if (certificate === undefined)
-      return refusedVerdict('missing', 'there is none', 'set certificate and key there (--cert-file, --key-file)')
+      return rejectedCertVerdict('missing', 'there is none', 'set certificate and key there (--cert-file, --key-file)')
     const findings = check(certificate, {
       authorities: this.#authorities,
       intermediates,
@@ -119,7 +119,7 @@ export class TlsContext {
       .toSorted(byImportance)
     if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }
     if (opensslError !== undefined)
-      return refusedVerdict('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
+      return rejectedCertVerdict('malformed', `TLS says ${opensslError}`, issueAgain, certificate)
     return { kind: 'accepted', certificate }
   }
 
@@ -165,12 +165,12 @@ export class TlsContext {
 
 const issueAgain = 'issue the certificate again, for example with cactl'
 
-export const refusedVerdict = (
-  kind: PeerRefusal['kind'],
+export const rejectedCertVerdict = (
+  kind: PeerCertRejection['kind'],
   message: string,
   hint: string,
   certificate?: Certificate,
-): PeerVerdict => ({ kind: 'refused', refusal: { kind, message, hint, certificate } })
+): PeerCertVerdict => ({ kind: 'refused', refusal: { kind, message, hint, certificate } })
 
 /** The TLS 1.3 ciphers, and those of TLS 1.2 that have forward secrecy and no known weakness. */
 const ciphers = [
@@ -213,7 +213,7 @@ const isSame = (one: TlsCredentials, other: TlsCredentials): boolean =>
   one.key === other.key && one.cert === other.cert && one.ca === other.ca && one.crl === other.crl
 
 const readFrom = <Value>(place: string, read: () => Value): Value =>
-  orTlsFileError(`${place} cannot be used`, 'expected PEM text', read)
+  wrapTlsFileErrors(`${place} cannot be used`, 'expected PEM text', read)
 
 /** The fields that identify a certificate in a log line. */
 export const describeCertificate = ({ subject, issuer, serial }: Certificate) => ({
@@ -223,14 +223,14 @@ export const describeCertificate = ({ subject, issuer, serial }: Certificate) =>
 })
 
 /** The `tls.connect` options for a client's next connection. Without `ca`, Node's root certificates apply. */
-export function connectionOptions(tls: TlsContext, { insecureSkipVerify = false }: ClientTls): ConnectionOptions {
+export function tlsConnectOptions(tls: TlsContext, { insecureSkipVerify = false }: ClientTls): ConnectionOptions {
   const context = tls.context()
   if (insecureSkipVerify) return { ...context, rejectUnauthorized: false }
   if (!tls.hasAuthorities) return context
   return {
     ...context,
     checkServerIdentity: (name, shown) => {
-      const verdict = tls.verifyPeer(derChainOf(shown), { purpose: 'server', name })
+      const verdict = tls.verifyPeer(toDerCertificateChain(shown), { purpose: 'server', name })
       if (verdict.kind === 'accepted') return undefined
       const { message, hint } = verdict.refusal
       // Shaped like Node's own verification errors, so that `toHttpError` maps both to `http/tls`.

@@ -4,22 +4,26 @@
  */
 import type { Server, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Capacity, EvictableConnection } from './capacity.ts'
-import { errnoOf } from './errors.ts'
-import type { RefusalLog } from './refusal-log.ts'
+import type { ConnectionLimiter, EvictableConnection } from './capacity.ts'
+import { systemErrorCode } from './errors.ts'
+import type { RefusedConnectionLog } from './refusal-log.ts'
 
 /**
  * Limits the concurrent handshakes of a TLS server, and logs why handshakes fail. Returns a function that aborts the
  * pending ones.
  */
-export function limitHandshakes(server: Server, capacity: Capacity, refusals: RefusalLog): () => void {
+export function limitHandshakes(
+  server: Server,
+  capacity: ConnectionLimiter,
+  refusals: RefusedConnectionLog,
+): () => void {
   /**
    * Keyed by the client's address and port, because `connection` and `secureConnection` get different socket objects.
    */
   const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
 
   server.on('connection', (socket: Socket) => {
-    const client = remoteAddressOf(socket)
+    const client = formatRemoteAddress(socket)
     const evictable: EvictableConnection = {
       evictIfIdle: () => {
         socket.destroy()
@@ -38,10 +42,10 @@ export function limitHandshakes(server: Server, capacity: Capacity, refusals: Re
     oldest?.socket.destroy()
     refusals.add('too many handshakes at once', client)
   })
-  server.on('secureConnection', (socket: TLSSocket) => pending.get(remoteAddressOf(socket))?.leave())
+  server.on('secureConnection', (socket: TLSSocket) => pending.get(formatRemoteAddress(socket))?.leave())
   server.on('tlsClientError', (error: Error, socket: TLSSocket) => {
-    const { reason, hint } = reasonOf(errnoOf(error) ?? error.message)
-    if (reason !== undefined) refusals.add(reason, remoteAddressOf(socket), { hint })
+    const { reason, hint } = reasonOf(systemErrorCode(error) ?? error.message)
+    if (reason !== undefined) refusals.add(reason, formatRemoteAddress(socket), { hint })
     socket.destroy()
   })
   return () => {
@@ -49,7 +53,7 @@ export function limitHandshakes(server: Server, capacity: Capacity, refusals: Re
   }
 }
 
-export const remoteAddressOf = ({ remoteAddress, remotePort }: Socket): string =>
+export const formatRemoteAddress = ({ remoteAddress, remotePort }: Socket): string =>
   `${remoteAddress ?? 'unix'}:${remotePort ?? ''}`
 
 type Reason = { readonly reason: string | undefined; readonly hint: string }

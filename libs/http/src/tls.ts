@@ -54,13 +54,16 @@ export type TlsFiles = {
 export const readTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => loadTlsFiles(files)
 
 /** Like `readTlsFiles`, but listeners and clients that get the result reload the files when they change. */
-export const followTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => ({ ...loadTlsFiles(files), files })
+export const readReloadableTlsFiles = async (files: TlsFiles): Promise<TlsCredentials> => ({
+  ...loadTlsFiles(files),
+  files,
+})
 
 /**
  * The default CRL for a client: `ca.crl` next to `ca.crt` in a machine's trust directory, which fleetd keeps current. A
  * CRL in any other directory is ignored, because it may be a leftover that has expired.
  */
-export function machineCrlFile(caFile: string | undefined): string | undefined {
+export function defaultCrlFileForCa(caFile: string | undefined): string | undefined {
   if (caFile === undefined || basename(caFile) !== 'ca.crt') return undefined
   const beside = (name: string): string => join(dirname(caFile), name)
   return existsSync(beside('machine.crt')) && existsSync(beside('ca.crl')) ? beside('ca.crl') : undefined
@@ -129,7 +132,7 @@ const isFor = (certificate: X509Certificate, name: string): boolean =>
   (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
 
 /** Runs `read`, and rethrows any error as an `HttpError` with the code `http/tls-file` and this message and hint. */
-export function orTlsFileError<Value>(message: string, hint: string, read: () => Value): Value {
+export function wrapTlsFileErrors<Value>(message: string, hint: string, read: () => Value): Value {
   try {
     return read()
   } catch (cause) {
@@ -139,15 +142,15 @@ export function orTlsFileError<Value>(message: string, hint: string, read: () =>
 
 function readPem(file: string): string {
   const hint = 'check the path, and that this user can read it'
-  return orTlsFileError(`${file} cannot be read`, hint, () => readFileSync(file, 'utf8'))
+  return wrapTlsFileErrors(`${file} cannot be read`, hint, () => readFileSync(file, 'utf8'))
 }
 
 function certificateOf(pem: string, file: string): X509Certificate {
   const hint = 'expected PEM text: -----BEGIN CERTIFICATE-----'
-  return orTlsFileError(`${file} contains no certificate`, hint, () => new X509Certificate(pem))
+  return wrapTlsFileErrors(`${file} contains no certificate`, hint, () => new X509Certificate(pem))
 }
 
 function privateKeyOf(pem: string, file: string): KeyObject {
   const hint = 'expected PEM text without a passphrase: -----BEGIN PRIVATE KEY-----'
-  return orTlsFileError(`${file} contains no usable private key`, hint, () => createPrivateKey(pem))
+  return wrapTlsFileErrors(`${file} contains no usable private key`, hint, () => createPrivateKey(pem))
 }

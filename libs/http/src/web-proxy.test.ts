@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createHttpClient } from './fetch.ts'
 import { readText, textResponse } from './handler.ts'
 import { serve } from './serve-node.ts'
-import { throughWebProxy } from './web-proxy.ts'
+import { withHttpProxy } from './web-proxy.ts'
 
 it('http asks the proxy; https asks the server through a tunnel, and checks its name', async () => {
   const tls = selfSigned('far.invalid')
@@ -26,7 +26,7 @@ it('http asks the proxy; https asks the server through a tunnel, and checks its 
   await once(proxy.listen(proxyPort, '127.0.0.1'), 'listening')
   onTestFinished(() => void proxy.close())
   await using client = createHttpClient({ tls: { ca: tls.cert } })
-  const { fetch } = throughWebProxy(client, `http://127.0.0.1:${proxyPort}`)
+  const { fetch } = withHttpProxy(client, `http://127.0.0.1:${proxyPort}`)
   const read = async (url: string) => readText((await fetch({ url, timeToHeadersMs: 200_000 })).body)
 
   expect(await read('http://far.invalid/a?b')).toBe('far.invalid http://far.invalid/a?b')

@@ -10,7 +10,7 @@ import type { FetchRequest, HttpClient } from './fetch.ts'
  *
  * @param proxyUrl `http://HOST:PORT`
  */
-export const throughWebProxy = (client: Pick<HttpClient, 'fetch'>, proxyUrl: string): Pick<HttpClient, 'fetch'> => ({
+export const withHttpProxy = (client: Pick<HttpClient, 'fetch'>, proxyUrl: string): Pick<HttpClient, 'fetch'> => ({
   fetch: async ({ headers = [], ...request }) => {
     const { protocol, host, hostname, port, href } = new URL(request.url)
     if (protocol === 'http:') {

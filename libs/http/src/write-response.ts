@@ -34,12 +34,12 @@ export function dateHeader(): string {
 export const mayHaveBody = (status: number): boolean => status >= 200 && status !== 204 && status !== 304
 
 /** A complete error response as Go writes it: the body repeats the status, and closing the connection ends it. */
-export const refusalText = (refused: ErrorResponse): string =>
-  `HTTP/1.1 ${refused.status} ${refused.reason}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${refusalBody(refused)}`
+export const renderErrorResponse = (refused: ErrorResponse): string =>
+  `HTTP/1.1 ${refused.status} ${refused.reason}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${renderErrorBody(refused)}`
 
-export const refusalBody = ({ status, reason, remedy }: ErrorResponse): string =>
+export const renderErrorBody = ({ status, reason, remedy }: ErrorResponse): string =>
   remedy === undefined ? `${status} ${reason}` : `${status} ${reason}\n${remedy}\n`
 
 /** Decodes bytes as Latin-1: one character per byte. */
-export const latin1Of = (bytes: Uint8Array): string =>
+export const decodeLatin1 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')

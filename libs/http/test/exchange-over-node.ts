@@ -4,31 +4,31 @@ import { createServer as createHttpsServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { assert, type Logger, silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from '../src/address.ts'
-import { createBrowserGuard } from '../src/browser-guard.ts'
-import { createClientAuth } from '../src/client-auth.ts'
-import { errnoOf } from '../src/errors.ts'
+import { createHostOriginCheck } from '../src/browser-guard.ts'
+import { createClientCertVerifier } from '../src/client-auth.ts'
+import { systemErrorCode } from '../src/errors.ts'
 import {
   type Exchange,
   type ExchangeHandler,
   type ExchangeServeOptions,
-  fullLimits,
   type ResponseStream,
+  withDefaultExchangeLimits,
 } from '../src/exchange.ts'
 import type { HttpPeer } from '../src/handler.ts'
-import { boundAddress, listenerUrlOf, listenOn } from '../src/listen-on.ts'
+import { boundAddress, listenerBaseUrl, listenOn } from '../src/listen-on.ts'
 import {
   badRequest,
   type ErrorResponse,
-  headTooLong,
+  headersTooLarge,
+  parseRequestTarget,
   requestTooSlow,
-  targetOf,
   unsupportedVersion,
 } from '../src/parse-head.ts'
-import { peerOf } from '../src/peer.ts'
-import { createRefusalLog } from '../src/refusal-log.ts'
-import { BodyBytes } from '../src/request-body.ts'
+import { identifySocketPeer } from '../src/peer.ts'
+import { createRefusedConnectionLog } from '../src/refusal-log.ts'
+import { GrowableBodyBuffer } from '../src/request-body.ts'
 import type { HttpListener } from '../src/serve-node.ts'
-import { mayHaveBody, refusalBody, refusalText } from '../src/write-response.ts'
+import { mayHaveBody, renderErrorBody, renderErrorResponse } from '../src/write-response.ts'
 
 /** How long a connection that has had its last answer may still send. */
 const lingerMs = 2000
@@ -44,13 +44,13 @@ export async function serveExchangesOverNode(
   handler: ExchangeHandler,
   { listen, tls, access = {}, limits: given = {}, log = silentLogger }: ExchangeServeOptions,
 ): Promise<HttpListener> {
-  const limits = fullLimits(given)
+  const limits = withDefaultExchangeLimits(given)
   let isClosing = false
   /** The last request of each connection that could be read: what follows it is refused after its answer. */
   const atWork = new WeakMap<Duplex, AtWork>()
   // A request may come before we are told that the server listens, and where.
   let address = listen
-  let guard = createBrowserGuard(listen, listen, tls !== undefined, access)
+  let guard = createHostOriginCheck(listen, listen, tls !== undefined, access)
   const isUnix = (): boolean => address.kind === 'unix'
   const options = {
     maxHeaderSize: limits.headSizeBytesMax,
@@ -70,7 +70,7 @@ export async function serveExchangesOverNode(
     })
     incoming.on('error', ignore)
     outgoing.on('error', ignore)
-    const target = targetOf(incoming.url ?? '')
+    const target = parseRequestTarget(incoming.url ?? '')
     if (target === undefined || incoming.httpVersionMajor !== 1) {
       const isBad = target === undefined || incoming.httpVersion === '0.9'
       refuseInTurn(outgoing, isBad ? badRequest : unsupportedVersion)
@@ -83,7 +83,7 @@ export async function serveExchangesOverNode(
     }
     atWork.set(incoming.socket, { incoming, outgoing, before: atWork.get(incoming.socket)?.outgoing })
     const context = { incoming, outgoing, target, isUnix: isUnix(), isClosing: () => isClosing, log }
-    const body = new BodyBytes(limits.bodySizeBytesMax)
+    const body = new GrowableBodyBuffer(limits.bodySizeBytesMax)
     const handOut = (isBodyCut: boolean): void => {
       const exchange = new NodeExchange(context, body.whole(), isBodyCut)
       try {
@@ -109,8 +109,8 @@ export async function serveExchangesOverNode(
       if (!isHandedOut) handOut(false)
     })
   }
-  const refusalLog = createRefusalLog(log, () => '')
-  const clients = tls === undefined ? undefined : createClientAuth(tls, refusalLog, log)
+  const refusalLog = createRefusedConnectionLog(log, () => '')
+  const clients = tls === undefined ? undefined : createClientCertVerifier(tls, refusalLog, log)
   const server: Server =
     clients === undefined
       ? createHttpServer(options)
@@ -119,7 +119,7 @@ export async function serveExchangesOverNode(
   server.on('checkContinue', (incoming, outgoing) => onRequest(incoming, outgoing, true))
   server.on('connect', (_, socket) => refuseSocket(socket, badRequest))
   server.on('clientError', (error, socket) => {
-    const errno = errnoOf(error) ?? ''
+    const errno = systemErrorCode(error) ?? ''
     const last = atWork.get(socket)
     // What follows the last request of a connection is nobody's.
     if (errno === 'HPE_CLOSED_CONNECTION') return
@@ -139,7 +139,7 @@ export async function serveExchangesOverNode(
     log.error('listener failed', { address: renderListenAddress(listen), reason: error.message }),
   )
   address = boundAddress(server, listen)
-  guard = createBrowserGuard(listen, address, tls !== undefined, access)
+  guard = createHostOriginCheck(listen, address, tls !== undefined, access)
 
   const close = async (graceMs: number): Promise<void> => {
     isClosing = true
@@ -149,13 +149,13 @@ export async function serveExchangesOverNode(
     await closed
     clearTimeout(timer)
   }
-  return { address, url: listenerUrlOf(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
+  return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
 const ignore = (): void => undefined
 
 const refusals: Readonly<Record<string, ErrorResponse>> = {
-  HPE_HEADER_OVERFLOW: headTooLong,
+  HPE_HEADER_OVERFLOW: headersTooLarge,
   ERR_HTTP_REQUEST_TIMEOUT: requestTooSlow,
 }
 
@@ -163,7 +163,7 @@ const refusals: Readonly<Record<string, ErrorResponse>> = {
 function refuseInTurn(outgoing: ServerResponse, refusal: ErrorResponse): void {
   const { status, reason } = refusal
   outgoing.writeHead(status, reason, ['Content-Type', 'text/plain; charset=utf-8', 'Connection', 'close'])
-  outgoing.end(refusalBody(refusal))
+  outgoing.end(renderErrorBody(refusal))
 }
 
 /** The first value of a field by its lower-case name. */
@@ -175,7 +175,7 @@ function fieldIn({ rawHeaders }: IncomingMessage, name: string): string | undefi
 }
 
 function refuseSocket(socket: Duplex, refusal: ErrorResponse): void {
-  socket.end(refusalText(refusal))
+  socket.end(renderErrorResponse(refusal))
   const timer = setTimeout(() => socket.destroy(), lingerMs).unref()
   socket.once('close', () => clearTimeout(timer))
   socket.resume()
@@ -213,7 +213,7 @@ class NodeExchange implements Exchange, ResponseStream {
     this.body = body
     this.isBodyCut = isBodyCut
     this.#context = context
-    this.#peer = peerOf(incoming.socket, context.isUnix)
+    this.#peer = identifySocketPeer(incoming.socket, context.isUnix)
     const onGone = (): void => {
       if (this.#state === 'done' || this.#state === 'gone') return
       this.#state = 'gone'

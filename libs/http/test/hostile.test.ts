@@ -5,7 +5,7 @@ import { connect as connectTls } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { selfSigned } from '@cluster/testing/support/self-signed'
 import { afterEach, describe, expect, it } from 'vitest'
-import { Capacity } from '../src/capacity.ts'
+import { ConnectionLimiter } from '../src/capacity.ts'
 import {
   type Exchange,
   type ExchangeHandler,
@@ -17,7 +17,7 @@ import {
   serveExchanges,
   textResponse,
 } from '../src/index.ts'
-import { createRefusalLog } from '../src/refusal-log.ts'
+import { createRefusedConnectionLog } from '../src/refusal-log.ts'
 import { RawClient } from './raw-client.ts'
 
 const toStop: (() => unknown)[] = []
@@ -30,7 +30,7 @@ const get = (target: string): string => `GET ${target} HTTP/1.1\r\nHost: localho
 const echo: ExchangeHandler = (exchange) => exchange.respond(200, '', `${exchange.target} ${exchange.body.length}`)
 
 async function start(handler: ExchangeHandler, options: Partial<ExchangeServeOptions> = {}): Promise<HttpListener> {
-  const listener = await serveExchanges(handler, { listen, capacity: new Capacity(), ...options })
+  const listener = await serveExchanges(handler, { listen, capacity: new ConnectionLimiter(), ...options })
   toStop.push(() => listener.close(0))
   return listener
 }
@@ -114,7 +114,7 @@ describe('memory', () => {
     ],
     ['heads that never end', `GET / HTTP/1.1\r\n${`X-Long: ${'x'.repeat(1000)}\r\n`.repeat(300)}`],
   ])('of %s is bounded for all: the oldest is refused, the others are served', async (_, text) => {
-    const capacity = new Capacity({ incomingBytesMax: 2_000_000 })
+    const capacity = new ConnectionLimiter({ incomingBytesMax: 2_000_000 })
     const listener = await start(echo, { capacity })
     const slow: RawClient[] = []
     while (!slow.some(({ isOver }) => isOver)) {
@@ -131,7 +131,7 @@ describe('memory', () => {
   })
 
   it('of answers that are not read is bounded for all, and what many are sent counts once', async () => {
-    const capacity = new Capacity({ outgoingBytesMax: 50_000_000 })
+    const capacity = new ConnectionLimiter({ outgoingBytesMax: 50_000_000 })
     const shared = new Uint8Array(20_000_000)
     let gone = 0
     const listener = await start(
@@ -157,7 +157,7 @@ describe('memory', () => {
   })
 
   it('is given back when clients go', async () => {
-    const capacity = new Capacity()
+    const capacity = new ConnectionLimiter()
     const listener = await start((exchange) => exchange.respond(200, '', 'x'.repeat(20_000_000)), { capacity })
     const slow = open(listener).send(part(100_000))
     const lazy = open(listener).send(get('/'))
@@ -184,7 +184,7 @@ describe('a request with an endless response', () => {
   })
 
   it('counts a long head against the budget, which evicts the oldest', async () => {
-    const capacity = new Capacity({ incomingBytesMax: 1_000_000 })
+    const capacity = new ConnectionLimiter({ incomingBytesMax: 1_000_000 })
     const listener = await start(
       (exchange) => {
         exchange.onGone(() => undefined)
@@ -208,7 +208,7 @@ describe('a request with an endless response', () => {
 })
 
 describe('the listener on node:http', () => {
-  const startValues = async (handler: Handler, capacity: Capacity): Promise<HttpListener> => {
+  const startValues = async (handler: Handler, capacity: ConnectionLimiter): Promise<HttpListener> => {
     const listener = await serve(handler, { listen, capacity })
     toStop.push(() => listener.close(0))
     return listener
@@ -218,7 +218,7 @@ describe('the listener on node:http', () => {
     `PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${sizeBytes}\r\n\r\n${'x'.repeat(sentBytes)}`
 
   it('refuses the slowest of too many bodies', async () => {
-    const capacity = new Capacity({ incomingBytesMax: 1_000_000 })
+    const capacity = new ConnectionLimiter({ incomingBytesMax: 1_000_000 })
     const listener = await startValues(count, capacity)
     const slow = open(listener).send(put(900_000, 800_000))
     await until(() => capacity.incoming.sizeBytes === 800_000)
@@ -229,7 +229,7 @@ describe('the listener on node:http', () => {
   })
 
   it('cuts off the slowest of too many readers', async () => {
-    const capacity = new Capacity({ outgoingBytesMax: 20_000_000 })
+    const capacity = new ConnectionLimiter({ outgoingBytesMax: 20_000_000 })
     let asked = 0
     const listener = await startValues(() => {
       asked++
@@ -249,7 +249,7 @@ describe('the listener on node:http', () => {
   })
 
   it('takes no more connections than there are open files for', async () => {
-    const capacity = new Capacity({ descriptorsMax: 3 })
+    const capacity = new ConnectionLimiter({ descriptorsMax: 3 })
     const listener = await startValues(count, capacity)
     const first = open(listener).send(put(1, 1))
     await first.answers(1)
@@ -260,12 +260,12 @@ describe('the listener on node:http', () => {
 
 describe('connections over all listeners', () => {
   it('are as many as the limit of open files leaves', () => {
-    const maxOf = (descriptorsMax: number): number => new Capacity({ descriptorsMax }).connectionsMax
+    const maxOf = (descriptorsMax: number): number => new ConnectionLimiter({ descriptorsMax }).connectionsMax
     expect([65_536, 1024, 256, 100].map(maxOf)).toEqual([65_386, 874, 106, 33])
   })
 
   it('get 503 while all are in use, and evict an idle one otherwise', async () => {
-    const capacity = new Capacity({ descriptorsMax: 9 })
+    const capacity = new ConnectionLimiter({ descriptorsMax: 9 })
     const waiting: Exchange[] = []
     const wait: ExchangeHandler = (exchange) => void waiting.push(exchange)
     const listeners = [await start(wait, { capacity }), await start(wait, { capacity })] as const
@@ -290,7 +290,7 @@ describe('connections over all listeners', () => {
 })
 
 it('a client with paused pipelined input can be evicted', async () => {
-  const capacity = new Capacity({ descriptorsMax: 3 })
+  const capacity = new ConnectionLimiter({ descriptorsMax: 3 })
   const listener = await start((exchange) => (exchange.target === '/watch' ? undefined : echo(exchange)), { capacity })
   const hidden = open(listener).send(get('/watch') + 'x'.repeat(400_000))
   // Each newcomer that is turned away is one look: at the second nothing was heard since the first.
@@ -346,7 +346,7 @@ it('logs the request of a web page, and one that a proxy passed on', async () =>
 describe('handshakes that are not finished', () => {
   it('are limited: the oldest is aborted, and a legitimate client gets in', async () => {
     const server = selfSigned('server.test')
-    const capacity = new Capacity({ handshakesMax: 3 })
+    const capacity = new ConnectionLimiter({ handshakesMax: 3 })
     const { log, seen } = reasons()
     const listener = await start(echo, { tls: server, capacity, log })
     const [oldest, ...others] = Array.from({ length: 3 }, () => open(listener).send('\x16\x03\x01'))
@@ -388,7 +388,7 @@ describe('TLS that fails', () => {
     const ignore = (): void => undefined
     const log: Logger = { debug: ignore, info: ignore, error: ignore, warn: (_, fields) => lines.push(fields) }
     let minute = ignore
-    const refusals = createRefusalLog(
+    const refusals = createRefusedConnectionLog(
       log,
       () => 'tcp://127.0.0.1:1',
       (task) => {

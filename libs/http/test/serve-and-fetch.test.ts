@@ -13,10 +13,11 @@ import {
   createHttpClient,
   emptyResponse,
   type FetchRequest,
+  getHeader,
   type Handler,
   type HttpClientOptions,
   HttpError,
-  headerOf,
+  isRequestNotSentError,
   jsonResponse,
   type ListenAddress,
   readJson,
@@ -24,7 +25,6 @@ import {
   type ServeOptions,
   serve,
   textResponse,
-  wasNotSent,
 } from '../src/index.ts'
 
 const toStop: (() => unknown)[] = []
@@ -170,7 +170,7 @@ describe('a request that is answered', () => {
   it('has no body for HEAD, and the length that GET would have', async () => {
     const { url } = await listen(() => textResponse(200, 'four'))
     const answer = await ask({ url, method: 'HEAD' })
-    expect([answer.text, headerOf(answer.headers, 'content-length')]).toEqual(['', '5'])
+    expect([answer.text, getHeader(answer.headers, 'content-length')]).toEqual(['', '5'])
   })
 
   it('streams: the head comes before the body is known', async () => {
@@ -339,8 +339,8 @@ describe('an inherited socket', () => {
     const entry = join(folder, 'child.ts')
     await writeFile(
       entry,
-      `import { inheritedSockets, serve, textResponse } from ${JSON.stringify(join(import.meta.dirname, '../src/index.ts'))}
-       const [listen] = inheritedSockets({ ...process.env, LISTEN_PID: String(process.pid) }, process.pid)
+      `import { socketActivationSockets, serve, textResponse } from ${JSON.stringify(join(import.meta.dirname, '../src/index.ts'))}
+       const [listen] = socketActivationSockets({ ...process.env, LISTEN_PID: String(process.pid) }, process.pid)
        await serve(() => textResponse(200, 'inherited ' + listen.name), { listen })`,
     )
     await build({
@@ -439,7 +439,7 @@ describe('a server that misbehaves', () => {
     const url = await rawServer(behave)
     const error = await ask({ url, timeToHeadersMs: 100, idleTimeoutMs: 100 }).catch((thrown) => thrown)
     expect(error).toMatchObject({ code })
-    expect(wasNotSent(error)).toBe(false)
+    expect(isRequestNotSentError(error)).toBe(false)
   })
 
   it('is asked again when it closed a kept connection, but only for reads', async () => {
@@ -471,7 +471,7 @@ describe('errors of a client', () => {
     await listener.close(0)
     const error = await ask({ url: listener.url }).catch((thrown) => thrown)
     expect(error).toMatchObject({ code: 'http/connection-refused' })
-    expect(wasNotSent(error)).toBe(true)
+    expect(isRequestNotSentError(error)).toBe(true)
   })
 
   it.each<[string, (socket: Socket) => void, string]>([
@@ -484,7 +484,7 @@ describe('errors of a client', () => {
     const request = { url: url.replace('http:', 'https:'), method: 'PUT', timeToHeadersMs: 100 }
     const error = await ask(request).catch((thrown) => thrown)
     expect(error).toMatchObject({ code })
-    expect(wasNotSent(error)).toBe(true)
+    expect(isRequestNotSentError(error)).toBe(true)
   })
 
   it.each(['not a url', 'ftp://a/', 'http://'])('name what is no URL: %s', async (url) => {

@@ -21,12 +21,12 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import {
   createHttpClient,
   fetchServerCertificates,
-  followTlsFiles,
   type HttpListener,
-  openFrames,
+  openFrameStream,
+  readReloadableTlsFiles,
   readText,
   serve,
-  serveFrames,
+  serveFrameStreams,
   type TlsFiles,
   textResponse,
 } from '../src/index.ts'
@@ -80,7 +80,7 @@ async function start(files: TlsFiles, only?: 'peers' | 'machines'): Promise<Http
     ({ peer }) => textResponse(200, (peer.kind === 'tcp' && peer.certificate?.commonName) || 'nobody'),
     {
       listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
-      tls: { ...(await followTlsFiles(files)), ...(only && { allowedClients: only }) },
+      tls: { ...(await readReloadableTlsFiles(files)), ...(only && { allowedClients: only }) },
       log,
     },
   )
@@ -93,7 +93,7 @@ const patient = { timeout: 30_000, interval: 50 }
 it('a listener and a client go on with new certificates, without a broken connection', async () => {
   const [served, own] = [await place('server', 'server'), await place('client', 'ann')]
   const { url } = await start(served)
-  const client = createHttpClient({ tls: await followTlsFiles(own) })
+  const client = createHttpClient({ tls: await readReloadableTlsFiles(own) })
   toStop.push(() => client[Symbol.asyncDispose]())
   const ask = async (): Promise<string> => readText((await client.fetch({ url })).body)
   expect(await ask()).toBe('ann\n')
@@ -148,7 +148,7 @@ it.each<['peers' | 'machines', ProfileName, string]>([
   ['machines', 'operator', 'refused'],
 ])('a listener that allows only %s decides on a certificate of the profile %s: %s', async (only, profile, answer) => {
   const { url } = await start(await place('peer', 'member'), only)
-  const client = createHttpClient({ tls: await followTlsFiles(await place(profile, 'ann')) })
+  const client = createHttpClient({ tls: await readReloadableTlsFiles(await place(profile, 'ann')) })
   toStop.push(() => client[Symbol.asyncDispose]())
   const asked = client.fetch({ url }).then(
     ({ body }) => readText(body),
@@ -161,9 +161,9 @@ it('a stream to a server that is revoked ends', async () => {
   const { certificate, key } = await issue('peer', 'member')
   const own = { certFile: write('member.crt', certificate.pem), keyFile: write('member.key', key) }
   const files = { ...own, caFile: join(folder, 'ca.crt') }
-  const server = await serveFrames({
+  const server = await serveFrameStreams({
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
-    tls: await followTlsFiles(files),
+    tls: await readReloadableTlsFiles(files),
     protocol: 'test',
     frameBytesMax: 1024,
     receive: () => ({ kind: 'accept', onFrame: () => undefined, onClose: () => undefined }),
@@ -171,10 +171,10 @@ it('a stream to a server that is revoked ends', async () => {
   })
   toStop.push(() => server.close(0))
   const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
-  const tls = await followTlsFiles({ ...files, crlFile })
+  const tls = await readReloadableTlsFiles({ ...files, crlFile })
   const closed = new Promise<void>((resolve, reject) => {
     const asked = { url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 10_000, onClose: resolve }
-    openFrames(asked).then(async ({ kind }) => {
+    openFrameStream(asked).then(async ({ kind }) => {
       expect(kind).toBe('open')
       write('ca.crl', (await createRevocationList(authority, { revoked: [[certificate.serial, {}]] })).pem)
     }, reject)
@@ -183,7 +183,7 @@ it('a stream to a server that is revoked ends', async () => {
 })
 
 it('a watch at a server that is revoked ends with the next request of its client', async () => {
-  const tls = await followTlsFiles(await place('server', 'server'))
+  const tls = await readReloadableTlsFiles(await place('server', 'server'))
   let isWatched = false
   const server = await serve(
     async ({ path, signal }) => {
@@ -195,7 +195,9 @@ it('a watch at a server that is revoked ends with the next request of its client
   )
   toStop.push(() => server.close(0))
   const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
-  await using client = createHttpClient({ tls: await followTlsFiles({ ...(await place('client', 'ann')), crlFile }) })
+  await using client = createHttpClient({
+    tls: await readReloadableTlsFiles({ ...(await place('client', 'ann')), crlFile }),
+  })
   const ask = (path: string) =>
     client.fetch({ url: server.url + path, timeToHeadersMs: 120_000 }).catch((error) => error)
   const watch = ask('/watch')
@@ -212,9 +214,9 @@ it('a stream outlives the certificates and the authority with which it was made'
   const [old, next] = [authority, await createAuthority({ subject: 'next root' })]
   write('ca.crt', old.certificate.pem + next.certificate.pem)
   let frames = 0
-  const server = await serveFrames({
+  const server = await serveFrameStreams({
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
-    tls: await followTlsFiles(await place('peer', 'server')),
+    tls: await readReloadableTlsFiles(await place('peer', 'server')),
     protocol: 'test',
     frameBytesMax: 1024,
     receive: () => ({ kind: 'accept', onFrame: () => frames++, onClose: () => undefined }),
@@ -227,9 +229,9 @@ it('a stream outlives the certificates and the authority with which it was made'
   toStop.push(() => unsubscribe('http.client.response.finish', count))
   const closed: string[] = []
   const open = async (name: string) => {
-    const tls = await followTlsFiles(await place('peer', name))
+    const tls = await readReloadableTlsFiles(await place('peer', name))
     const onClose = () => closed.push(name)
-    return openFrames({ url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose })
+    return openFrameStream({ url: server.url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose })
   }
   const renew = async (name: string): Promise<void> => {
     const before = readCertificate(readFileSync(join(folder, `${name}.crt`)))

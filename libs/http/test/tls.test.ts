@@ -13,14 +13,14 @@ import {
   createHttpClient,
   fetchServerCertificates,
   type HttpClientOptions,
+  isRequestNotSentError,
   readText,
   readTlsFiles,
   serve,
   textResponse,
   tlsWarnings,
-  wasNotSent,
 } from '../src/index.ts'
-import { skipIssuerDetails } from '../src/server-certificates.ts'
+import { avoidNode20PeerCertCrash } from '../src/server-certificates.ts'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {
@@ -52,7 +52,7 @@ describe('a listener with TLS', () => {
     for (const options of [{}, { tls: { ca: visitor.cert } }]) {
       const error = await ask(listener.url, options).catch((thrown: unknown) => thrown)
       expect(error).toMatchObject({ code: 'http/tls' })
-      expect(wasNotSent(error)).toBe(true)
+      expect(isRequestNotSentError(error)).toBe(true)
     }
   })
 
@@ -190,7 +190,7 @@ describe('the certificate of a server', () => {
     const socket = connectTls({ host: '127.0.0.1', port: Number(new URL(listener.url).port), ca: server.cert })
     toStop.push(() => socket.destroy())
     const session = connectHttp2(listener.url, { createConnection: () => socket })
-    skipIssuerDetails(session.socket)
+    avoidNode20PeerCertCrash(session.socket)
     // Node reads the certificate in its own listener for `secure`, which runs after this one.
     socket.prependOnceListener('secure', () => session.destroy())
     await once(socket, 'secureConnect')

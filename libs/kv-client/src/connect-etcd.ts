@@ -1,6 +1,6 @@
 /** Connects to an etcd, and detects whether to use its v2 or its v3 API. */
 
-import { checkSignal, type Kv, KvError } from '@cluster/kv'
+import { type Kv, KvError, validateAbortSignal } from '@cluster/kv'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { connectEtcd2 } from './connect.ts'
@@ -13,11 +13,11 @@ export type ConnectEtcdOptions = EtcdConnectOptions & {
    * Persists which API was used at these endpoints. An upgrade to etcd 3.6 removes the v2 API; without this record, the
    * empty v3 keyspace would look as if all keys had been deleted.
    */
-  readonly memory?: ApiVersionFile | undefined
+  readonly memory?: EtcdApiVersionFile | undefined
 }
 
 /** A small file that records the detected API across restarts. */
-export type ApiVersionFile = {
+export type EtcdApiVersionFile = {
   /** The path of the file, for error messages. */
   readonly path: string
   /** Reads the recorded API version; `undefined` if nothing has been written yet. */
@@ -80,7 +80,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
   let finding: Promise<EtcdStore> | undefined
   const store = async (signal: AbortSignal | undefined): Promise<EtcdStore> => {
     if (found !== undefined) return found
-    checkSignal(signal)
+    validateAbortSignal(signal)
     finding ??= find().finally(() => {
       finding = undefined
     })

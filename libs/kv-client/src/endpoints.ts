@@ -63,9 +63,9 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
 }
 
 /** The hint of every `kv-client/invalid-endpoint` error about the form of a URL. */
-export const endpointHint = 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379'
+export const invalidEndpointHint = 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379'
 
-const invalidEndpoint = (message: string, hint = endpointHint): KvClientError =>
+const invalidEndpoint = (message: string, hint = invalidEndpointHint): KvClientError =>
   new KvClientError('kv-client/invalid-endpoint', message, { hint })
 
 /** Parses an http or https URL without credentials. @param invalid creates the error to throw */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { kvEventOf, leafEntriesOf } from './etcd2-codec.ts'
+import { flattenV2NodeToEntries, v2EventToKvEvent } from './etcd2-codec.ts'
 import { decodeKeysResponse, type KeysResponse } from './v2-response.ts'
 
 const headers = [['X-Etcd-Index', '42']] as const
@@ -74,7 +74,7 @@ describe('an answer', () => {
       `{"action":"get","node":${open.join('')}${leaf}${']}'.repeat(levels)}}`,
     )
     if (!decoded.ok || decoded.value.kind !== 'done') throw new Error('not an answer')
-    expect(leafEntriesOf(decoded.value.node, (key) => key)).toHaveLength(1)
+    expect(flattenV2NodeToEntries(decoded.value.node, (key) => key)).toHaveLength(1)
   })
 
   it('of a thousand levels with wrong keys is invalid, and does not overflow the stack', () => {
@@ -118,7 +118,7 @@ it('entries past their time have no seconds left', () => {
       ],
     },
   })
-  const left = leafEntriesOf(top, (key) => key).map(({ key, ttlSeconds }) => [key, ttlSeconds])
+  const left = flattenV2NodeToEntries(top, (key) => key).map(({ key, ttlSeconds }) => [key, ttlSeconds])
   expect(Object.fromEntries(left)).toEqual({ '/p/a': 0, '/p/b': 0, '/p/c': 9, '/p/d': undefined })
 })
 
@@ -169,7 +169,7 @@ describe('an event below /p/d', () => {
     ['a value at the prefix deleted', { action: 'delete', node: node('/p/d') }, undefined],
     ['a namesake', { action: 'set', node: node('/p/dx', { value: 'x' }) }, undefined],
   ])('%s', (_, body, expected) => {
-    const event = kvEventOf(done(body), '/p/d')
+    const event = v2EventToKvEvent(done(body), '/p/d')
     if (expected === undefined) expect(event).toBeUndefined()
     else expect(event).toMatchObject(expected)
   })

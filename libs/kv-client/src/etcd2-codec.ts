@@ -1,22 +1,22 @@
 /** Converts nodes and events of the v2 API to the entries and events of the `Kv` port. Pure. */
 
-import { isBelow, type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
+import { isKeyUnderPrefix, type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
 import type { KeysEvent, V2Node } from './v2-response.ts'
 
 /** The entries of all leaves below a node. */
-export function leafEntriesOf(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
+export function flattenV2NodeToEntries(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
   const entries: KvEntry[] = []
   // No recursion: any client of the store can create a tree that is deep enough to overflow the stack.
   const open = [...top.nodes]
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     if (node.isDirectory) for (const child of node.nodes) open.push(child)
-    else entries.push(kvEntryOf(node, keyOf))
+    else entries.push(v2NodeToKvEntry(node, keyOf))
   }
   return entries
 }
 
 /** Converts a leaf node to an entry. */
-export function kvEntryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
+export function v2NodeToKvEntry(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
   const { key, value = '', modifiedIndex, createdIndex } = node
   const ttlSeconds = remainingSeconds(node)
   const created = createdIndex === modifiedIndex ? {} : { createdRevision: toRevision(createdIndex) }
@@ -28,7 +28,7 @@ export function kvEntryOf(node: V2Node, keyOf: (key: Key) => Key): KvEntry {
  * Converts a v2 watch response to an event below `prefix`; `undefined` if it affects no value there. Keys include the
  * client's namespace.
  */
-export function kvEventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
+export function v2EventToKvEvent(answer: KeysEvent, prefix: Key): KvEvent | undefined {
   const { action, node, previous } = answer
   const revision = toRevision(node.modifiedIndex)
   const { key } = node
@@ -36,15 +36,15 @@ export function kvEventOf(answer: KeysEvent, prefix: Key): KvEvent | undefined {
   if (isRemoval) {
     const expired = action === 'expire'
     if (node.isDirectory || previous?.isDirectory === true) {
-      if (isBelow(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
+      if (isKeyUnderPrefix(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
       // When a watch replays history, etcd also reports directories that are only a string prefix of our path (/d for
       // /dx).
-      const isAbove = key === prefix || isBelow(key, prefix)
+      const isAbove = key === prefix || isKeyUnderPrefix(key, prefix)
       return isAbove ? { type: 'delete-prefix', key: prefix, revision, expired } : undefined
     }
-    return isBelow(prefix, key) ? { type: 'delete', key, revision, expired } : undefined
+    return isKeyUnderPrefix(prefix, key) ? { type: 'delete', key, revision, expired } : undefined
   }
-  if (!isBelow(prefix, key)) return undefined
+  if (!isKeyUnderPrefix(prefix, key)) return undefined
   if (node.isDirectory) {
     // Creating a directory or changing its TTL affects no value, unless the directory replaced one.
     const replacedValue = previous !== undefined && !previous.isDirectory

@@ -6,8 +6,6 @@ import {
   type Conflict,
   checkKey,
   checkPrefix,
-  checkSignal,
-  checkWatch,
   compareEntries,
   type DeleteOptions,
   type Key,
@@ -23,18 +21,20 @@ import {
   type Revision,
   toRevision,
   toWellFormed,
+  validateAbortSignal,
+  validateWatchArguments,
 } from '@cluster/kv'
 import { err, ok, type Result } from '@cluster/prelude'
 import { ancestorIsValueError } from './errors.ts'
-import { kvEntryOf, leafEntriesOf } from './etcd2-codec.ts'
+import { flattenV2NodeToEntries, v2NodeToKvEntry } from './etcd2-codec.ts'
 import {
-  etcdRefusalError,
   invalidResponseError,
   type KeysRequest,
   sendWithFailover,
   type V2Connection,
+  v2ErrorToKvError,
 } from './exchange.ts'
-import { createRefreshCheck } from './refresh-support.ts'
+import { createTtlRefreshSupportCheck } from './refresh-support.ts'
 import type { KeysError, V2Node } from './v2-response.ts'
 import { watchLoop } from './watch-loop.ts'
 
@@ -47,7 +47,7 @@ const [keyNotFound, compareFailed, notAFile, notADirectory, keyExists, unauthori
 /** Creates a `Kv` on a v2 connection. */
 export function createEtcd2Kv(connection: V2Connection): Kv {
   const { root } = connection
-  const canRefresh = createRefreshCheck(connection)
+  const canRefresh = createTtlRefreshSupportCheck(connection)
   let clusterId: string | undefined
   const onWire = (key: Key): Key => (root === '/' ? key : key === '/' ? root : root + key)
   const fromWire = (key: Key): Key => (root === '/' ? key : key === root ? '/' : key.slice(root.length))
@@ -69,7 +69,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
 
   const readEntry = async (key: Key, signal: AbortSignal | undefined): Promise<KvEntry | undefined> => {
     const node = await read(key, signal)
-    return node === undefined || node.isDirectory ? undefined : kvEntryOf(node, fromWire)
+    return node === undefined || node.isDirectory ? undefined : v2NodeToKvEntry(node, fromWire)
   }
 
   const put = async (key: Key, value: string, options: PutOptions): Promise<Result<Revision, Conflict>> => {
@@ -79,7 +79,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
       // etcd ignores an empty `prevValue`, so compare the revision instead.
       const node = await read(key, signal)
       if (node?.isDirectory === true) throw namesDirectory(key)
-      const entry = node && kvEntryOf(node, fromWire)
+      const entry = node && v2NodeToKvEntry(node, fromWire)
       if (entry?.value !== '') return conflict(key, entry)
       return put(key, value, { ...options, onlyIf: { kind: 'revision', revision: entry.revision } })
     }
@@ -129,22 +129,22 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
   return {
     range: async (prefix, signal): Promise<KvSnapshot> => {
       checkPrefix(prefix)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       const { answer, endpoint } = await ask('GET', `${pathOf(prefix)}?recursive=true&quorum=true`, signal)
       if (answer.kind === 'refused' && !isNothingThere(answer)) throw refused(answer, endpoint)
-      const entries = answer.kind === 'done' ? leafEntriesOf(answer.node, fromWire) : []
+      const entries = answer.kind === 'done' ? flattenV2NodeToEntries(answer.node, fromWire) : []
       return { revision: toRevision(answer.index), entries: entries.toSorted(compareEntries) }
     },
     get: async (key, signal) => {
       checkKey(key)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       return readEntry(key, signal)
     },
     put: async (key, value, options) => put(key, value, parsePutOptions(key, value, options)),
     delete: async (key, options) => remove(key, parseDeleteOptions(key, options)),
     deletePrefix: async (prefix, signal) => {
       checkPrefix(prefix)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       if (prefix !== '/' || root !== '/') return removeTree(prefix, signal)
       // etcd cannot delete its root, so delete each child.
       const { answer, endpoint } = await ask('GET', `${pathOf('/')}?quorum=true`, signal)
@@ -154,7 +154,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
       return revision
     },
     watch: async function* (prefix, after, signal) {
-      checkWatch(prefix, after, signal)
+      validateWatchArguments(prefix, after, signal)
       const options = { ...connection, path: pathOf(prefix), wirePrefix: onWire(prefix), after, signal, clusterId }
       try {
         for await (const events of watchLoop(options)) {
@@ -193,5 +193,5 @@ function revisionOf(node: V2Node, endpoint: string): Revision {
 
 function refused(answer: KeysError, endpoint: string): KvError {
   const hint = answer.errorCode === unauthorized ? 'check user, password and the rights of the user' : undefined
-  return etcdRefusalError(endpoint, answer, hint)
+  return v2ErrorToKvError(endpoint, answer, hint)
 }

@@ -5,20 +5,20 @@
 
 import {
   type FetchResponse,
+  getHeader,
   type HttpClient,
   type HttpErrorCode,
   type HttpHeaders,
-  headerOf,
+  isRequestNotSentError,
   readText,
-  wasNotSent,
 } from '@cluster/http'
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import type { ClientContext } from './connect-options.ts'
 import type { Endpoint } from './endpoints.ts'
 import { abortedError } from './errors.ts'
-import { allEndpointsFailed, type EndpointAttempt, failOver } from './failover.ts'
-import { answerSizeBytesMax } from './limits.ts'
+import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failover.ts'
+import { responseSizeBytesMax } from './limits.ts'
 import { fetchWithRedirects } from './redirects.ts'
 import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
 
@@ -60,7 +60,7 @@ export async function sendWithFailover(connection: V2Connection, request: KeysRe
     return attempt
   })
   if (result.ok) return result.value
-  throw result.error.ambiguous ?? allEndpointsFailed(result.error.failures, connection)
+  throw result.error.ambiguous ?? allEndpointsFailedError(result.error.failures, connection)
 }
 
 /** Checks the health of one endpoint with a local read, which puts no load on the other members. */
@@ -78,9 +78,9 @@ async function tryEndpoint(
   let text: string
   try {
     response = await fetchFromEndpoint(connection, endpoint, request)
-    text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
+    text = await readText(response.body, { sizeBytesMax: responseSizeBytesMax })
   } catch (error) {
-    return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !wasNotSent(error) }
+    return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !isRequestNotSentError(error) }
   }
   const decoded = decodeKeysResponse(response.status, response.headers, text)
   if (!decoded.ok) {
@@ -94,10 +94,10 @@ async function tryEndpoint(
   if (answer.kind === 'refused' && response.status >= 500) {
     const remedy = remedies.get(answer.cause)
     const isRefused = remedy !== undefined
-    const error = isRefused ? etcdRefusalError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
+    const error = isRefused ? v2ErrorToKvError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
     return { kind: 'failed', failure: error, mayHaveExecuted: !isRefused, isHealthy: isRefused }
   }
-  return { kind: 'answered', value: { endpoint, answer, clusterId: clusterIdOf(response.headers) } }
+  return { kind: 'answered', value: { endpoint, answer, clusterId: readClusterIdHeader(response.headers) } }
 }
 
 /** The `cause` texts of etcd errors that guarantee that nothing was written, each with a hint for the operator. */
@@ -110,11 +110,11 @@ const remedies: ReadonlyMap<string, string> = new Map([
 const wordsOf = ({ reason, cause }: KeysError): string => (cause === '' ? reason : `${reason}: ${cause}`)
 
 /** Converts an etcd error to `kv/refused`, quoting its message. */
-export const etcdRefusalError = (endpoint: Endpoint, answer: KeysError, hint?: string): KvError =>
+export const v2ErrorToKvError = (endpoint: Endpoint, answer: KeysError, hint?: string): KvError =>
   new KvError('kv/refused', `${endpoint} refused: ${wordsOf(answer)} (etcd error ${answer.errorCode})`, { hint })
 
 /** The cluster ID from the response headers. */
-export const clusterIdOf = (headers: HttpHeaders): string | undefined => headerOf(headers, 'x-etcd-cluster-id')
+export const readClusterIdHeader = (headers: HttpHeaders): string | undefined => getHeader(headers, 'x-etcd-cluster-id')
 
 /**
  * Sends a request to one endpoint. The request timeout applies to the response headers, and restarts at each redirect.
@@ -148,13 +148,13 @@ export function toKvError(cause: unknown, endpoint: Endpoint): KvError {
   if (!isClusterError<HttpErrorCode>(cause)) return error('kv/unavailable', `asking ${endpoint} failed`)
   if (cause.code === 'http/aborted') return abortedError(cause)
   if (cause.code === 'http/body-too-large') {
-    const message = `what ${endpoint} holds there is larger than ${answerSizeBytesMax / 2 ** 20} MiB, so it was not read`
+    const message = `what ${endpoint} holds there is larger than ${responseSizeBytesMax / 2 ** 20} MiB, so it was not read`
     return error('kv/invalid-answer', message, 'find large values below these keys and delete them')
   }
   if (cause.code === 'http/invalid-answer' || cause.code === 'http/bad-request') {
     return error('kv/invalid-answer', `${endpoint} does not answer as etcd does`, invalidResponseHint)
   }
-  if (wasNotSent(cause)) return error('kv/unavailable', `${endpoint} cannot be reached`, cause.hint)
+  if (isRequestNotSentError(cause)) return error('kv/unavailable', `${endpoint} cannot be reached`, cause.hint)
   // Keep the message of a timeout, because it states the duration.
   const message = cause.code === 'http/timeout' ? cause.message : `${endpoint} was asked and did not answer`
   return error('kv/timeout', message, 'check that the server is not overloaded or stopped')

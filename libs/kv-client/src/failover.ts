@@ -61,7 +61,7 @@ export const mostInformativeError = (failures: readonly KvError[]): KvError =>
   )
 
 /** Combines the failures of all endpoints into one error, with the most informative code among them. */
-export function allEndpointsFailed(failures: readonly KvError[], context: ClientContext): KvError {
+export function allEndpointsFailedError(failures: readonly KvError[], context: ClientContext): KvError {
   const { endpoints, requestTimeoutMs } = context
   const best = mostInformativeError(failures)
   if (failures.length === 1 || best.code === 'kv/refused') return best
@@ -85,4 +85,4 @@ function withTlsReason(failure: KvError): KvError {
 }
 
 /** The delay before a watch reconnects, and the number of consecutive failures at which it gives up. */
-export const watchRetry = { initialMs: 50, maxMs: 2000, failuresMax: 5 }
+export const watchRetryPolicy = { initialMs: 50, maxMs: 2000, failuresMax: 5 }

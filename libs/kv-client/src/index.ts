@@ -4,26 +4,32 @@
  * @packageDocumentation
  */
 export { connectEtcd2 } from './connect.ts'
-export { type ApiVersionFile, type ConnectEtcdOptions, connectEtcd } from './connect-etcd.ts'
+export { type ConnectEtcdOptions, connectEtcd, type EtcdApiVersionFile } from './connect-etcd.ts'
 export type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 
 // The full v2 API, with members, users and roles, for administration tools.
 
 export type { V2Auth, V2Permissions, V2Role, V2User } from './v2-api/auth.ts'
-export { isV2ApiError, V2ApiError, type V2Attempt, type V2Failure, type V2Refusal } from './v2-api/failure.ts'
+export {
+  isV2ApiError,
+  V2ApiError,
+  type V2EndpointFailure,
+  type V2ErrorResponse,
+  type V2Failure,
+} from './v2-api/failure.ts'
 export type {
+  V2AbortOptions,
   V2Conditions,
   V2DeleteOptions,
   V2Event,
   V2GetOptions,
   V2Keys,
   V2SetOptions,
-  V2Signal,
   V2WatchOptions,
 } from './v2-api/keys.ts'
 export type { V2Member, V2Members } from './v2-api/members.ts'
-export type { V2Request } from './v2-api/requester.ts'
+export type { V2LoggedRequest } from './v2-api/requester.ts'
 export { canonicalKey, type V2Value } from './v2-api/target.ts'
 export { createV2Api, type V2Api, type V2ApiOptions, type V2Health } from './v2-api/v2-api.ts'
 export type { V2Node } from './v2-response.ts'
@@ -31,4 +37,4 @@ export type { V2Node } from './v2-response.ts'
 // For the test that compares docs/operating.md with the limits.
 
 export type { SavedMemberList } from './auto-sync.ts'
-export { answerSizeBytesMax } from './limits.ts'
+export { responseSizeBytesMax } from './limits.ts'

@@ -1,2 +1,2 @@
 /** The maximum size of a response: enough to list a million small keys. */
-export const answerSizeBytesMax = 256 * 1024 * 1024
+export const responseSizeBytesMax = 256 * 1024 * 1024

@@ -3,7 +3,7 @@
  * sent only to configured endpoints.
  */
 
-import { type FetchRequest, type FetchResponse, type HttpClient, headerOf } from '@cluster/http'
+import { type FetchRequest, type FetchResponse, getHeader, type HttpClient } from '@cluster/http'
 import type { EtcdConnectOptions } from './connect-options.ts'
 
 export type RedirectableRequest = Omit<FetchRequest, 'headers' | 'body'> & {
@@ -43,7 +43,7 @@ export async function fetchWithRedirects(
     const response = await client.fetch({ ...request, url, headers, body: body?.text })
     if (response.status < 300 || response.status > 399) return response
     response.discard()
-    const location = headerOf(response.headers, 'location')
+    const location = getHeader(response.headers, 'location')
     if (location === undefined || !URL.canParse(location, url)) throw refuse(`a redirect to ${location ?? 'nowhere'}`)
     const next = new URL(location, url)
     if (url.startsWith('https:') && next.protocol !== 'https:') throw refuse(`a redirect from https to ${next.origin}`)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { canRefresh } from './refresh-support.ts'
+import { supportsTtlRefresh } from './refresh-support.ts'
 
 it.each([
   ['2.3.8', true],
@@ -11,7 +11,7 @@ it.each([
   ['0.4.9', false],
   ['unknown', false],
 ])('etcd %s refreshes without a word, and spoils nothing: %s', (version, can) => {
-  expect(canRefresh(`{"etcdserver":"${version}","etcdcluster":"2.3.0"}`)).toBe(can)
+  expect(supportsTtlRefresh(`{"etcdserver":"${version}","etcdcluster":"2.3.0"}`)).toBe(can)
 })
 
 it.each([
@@ -20,5 +20,5 @@ it.each([
   // A new cluster agrees on it in its first seconds.
   ['not_decided', undefined],
 ])('in a cluster of version %s, whose oldest members would empty the value, it can: %s', (cluster, can) => {
-  expect(canRefresh(`{"etcdserver":"3.0.1","etcdcluster":"${cluster}"}`)).toBe(can)
+  expect(supportsTtlRefresh(`{"etcdserver":"3.0.1","etcdcluster":"${cluster}"}`)).toBe(can)
 })

@@ -8,11 +8,13 @@ import { fetchText, type V2Connection } from './exchange.ts'
  * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
  * normal put.
  */
-export function createRefreshCheck(connection: V2Connection): (signal: AbortSignal | undefined) => Promise<boolean> {
+export function createTtlRefreshSupportCheck(
+  connection: V2Connection,
+): (signal: AbortSignal | undefined) => Promise<boolean> {
   let answer: boolean | undefined
   return async (signal) => {
     // A failed request is not cached, so the next call asks again.
-    answer ??= await fetchText(connection, '/version', signal).then(canRefresh, () => undefined)
+    answer ??= await fetchText(connection, '/version', signal).then(supportsTtlRefresh, () => undefined)
     return answer ?? false
   }
 }
@@ -21,7 +23,7 @@ export function createRefreshCheck(connection: V2Connection): (signal: AbortSign
  * Whether all members support refreshes; `undefined` while the cluster has not agreed on its version.
  * @param text the body of `/version`, with the version of the member and that of the cluster
  */
-export function canRefresh(text: string): boolean | undefined {
+export function supportsTtlRefresh(text: string): boolean | undefined {
   if (text.includes('"etcdcluster":"not_decided"')) return undefined
   const isFrom = (name: string, first: readonly number[]): boolean => {
     const version = new RegExp(`"${name}":"(\\d+)\\.(\\d+)\\.(\\d+)`).exec(text)?.slice(1).map(Number)

@@ -4,8 +4,8 @@
  *
  * @see docs/rules/etcd-v2.md §1.8 to §1.10, §2.4
  */
-import { type HttpHeaders, headerOf } from '@cluster/http'
-import { isBelow } from '@cluster/kv'
+import { getHeader, type HttpHeaders } from '@cluster/http'
+import { isKeyUnderPrefix } from '@cluster/kv'
 import { err, ok, type Result } from '@cluster/prelude'
 
 /** A node of the v2 tree, as the server sends it. */
@@ -60,7 +60,7 @@ export function decodeKeysResponse(
 ): Result<KeysResponse, InvalidResponse> {
   try {
     const answer = parseObject(text)
-    const index = indexHeader(headers) ?? defaultIndex
+    const index = parseEtcdIndexHeader(headers) ?? defaultIndex
     if (status < 200 || status >= 300) {
       return ok({
         kind: 'refused',
@@ -81,8 +81,8 @@ export function decodeKeysResponse(
 }
 
 /** Parses the `X-Etcd-Index` header; `undefined` if it is absent or invalid. */
-export function indexHeader(headers: HttpHeaders): number | undefined {
-  const text = headerOf(headers, 'x-etcd-index')
+export function parseEtcdIndexHeader(headers: HttpHeaders): number | undefined {
+  const text = getHeader(headers, 'x-etcd-index')
   if (text === undefined || !/^\d{1,16}$/.test(text)) return undefined
   const index = Number(text)
   return Number.isSafeInteger(index) ? index : undefined
@@ -119,7 +119,7 @@ function nodeOf(top: unknown, topPath: string, defaultIndex: number | undefined)
       createdIndex: indexAt(value, 'createdIndex', at, modifiedIndex),
       nodes,
     })
-    if (parentKey !== '' && !isBelow(parentKey, key)) mismatch(`${at}key: expected one below its parent`)
+    if (parentKey !== '' && !isKeyUnderPrefix(parentKey, key)) mismatch(`${at}key: expected one below its parent`)
     const children = fieldAt(value, 'nodes', at, aList) ?? []
     // Push in reverse, so that the stack pops the children in order.
     for (let child = children.length - 1; child >= 0; child--)

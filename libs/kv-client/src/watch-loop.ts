@@ -16,17 +16,17 @@ import { type FetchResponse, readText } from '@cluster/http'
 import { type Key, KvError, type KvEvent, type Revision } from '@cluster/kv'
 import { err, jitteredBackoffMs, ok, type Result } from '@cluster/prelude'
 import type { Endpoint } from './endpoints.ts'
-import { kvEventOf } from './etcd2-codec.ts'
+import { v2EventToKvEvent } from './etcd2-codec.ts'
 import {
-  clusterIdOf,
   fetchFromEndpoint,
   invalidResponseError,
+  readClusterIdHeader,
   sendWithFailover,
   toKvError,
   type V2Connection,
 } from './exchange.ts'
-import { failOver, mostInformativeError, watchRetry } from './failover.ts'
-import { decodeKeysResponse, indexHeader, type KeysEvent } from './v2-response.ts'
+import { failOver, mostInformativeError, watchRetryPolicy } from './failover.ts'
+import { decodeKeysResponse, type KeysEvent, parseEtcdIndexHeader } from './v2-response.ts'
 
 type WatchOptions = V2Connection & {
   /** The path of the prefix on the server, escaped: `/v2/keys/a`. */
@@ -99,18 +99,18 @@ async function poll(options: WatchOptions, emit: (event: KvEvent) => void): Prom
       failuresInRow = 0
       for (const answer of outcome.value) {
         next = answer.node.modifiedIndex + 1
-        const event = kvEventOf(answer, prefix)
+        const event = v2EventToKvEvent(answer, prefix)
         if (event !== undefined) emit(event)
       }
       continue
     }
     // A long-lived poll resets the backoff, however it ended.
-    if (clock.monotonicMs() - openedAtMs > watchRetry.maxMs) failuresInRow = 0
+    if (clock.monotonicMs() - openedAtMs > watchRetryPolicy.maxMs) failuresInRow = 0
     failuresInRow += 1
     endpoints.failed(opened.endpoint)
     log.debug('watch cut', { prefix, endpoint: opened.endpoint, reason: outcome.error.message, next })
-    if (failuresInRow >= watchRetry.failuresMax) throw outcome.error
-    await clock.sleep(jitteredBackoffMs(watchRetry, failuresInRow - 1, random), signal)
+    if (failuresInRow >= watchRetryPolicy.failuresMax) throw outcome.error
+    await clock.sleep(jitteredBackoffMs(watchRetryPolicy, failuresInRow - 1, random), signal)
   }
 }
 
@@ -131,11 +131,11 @@ async function openPoll(options: WatchOptions, next: number): Promise<Opened> {
       const request = { method: 'GET', target, signal: cut.signal, idleTimeoutMs: Number.POSITIVE_INFINITY } as const
       const response = await fetchFromEndpoint(options, endpoint, request)
       if (response.status !== 200) throw await refusal(endpoint, response)
-      const answering = clusterIdOf(response.headers)
+      const answering = readClusterIdHeader(response.headers)
       if (clusterId !== undefined && answering !== undefined && answering !== clusterId) {
         throw new KvError('kv/compacted', `${endpoint} belongs to another cluster than the revision ${next - 1}`)
       }
-      const index = indexHeader(response.headers)
+      const index = parseEtcdIndexHeader(response.headers)
       if (index === undefined) throw invalidResponseError(endpoint, 'a watch without a valid X-Etcd-Index')
       if (index < next - 1) await checkNotRewound(options, next - 1)
       return { kind: 'answered', value: { endpoint, response, cut } }

@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import {
   emptyResponse,
+  getHeader,
   type Handler,
   type HttpRequest,
   type HttpResponse,
-  headerOf,
   jsonResponse,
   readText,
   serve,
@@ -238,7 +238,7 @@ describe('redirects', () => {
   it('take the password to endpoints only', async () => {
     const seen: (string | undefined)[] = []
     const answer = (request: HttpRequest) => {
-      seen.push(headerOf(request.headers, 'authorization'))
+      seen.push(getHeader(request.headers, 'authorization'))
       return good()
     }
     const known = await listen(answer)

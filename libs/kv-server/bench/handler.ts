@@ -5,9 +5,9 @@
  *     --outfile=/tmp/bench-handler.mjs && node /tmp/bench-handler.mjs
  */
 import type { Exchange, ExchangeHandler, HttpPeer, ResponseStream } from '@cluster/http'
-import type { Outcome } from '@cluster/kv-store/v2'
+import type { StoreCommandResult } from '@cluster/kv-store/v2'
 import type { Authorizer } from '../src/http/api-ports.ts'
-import { createHandler } from '../src/http/handler.ts'
+import { createClientApiHandler } from '../src/http/handler.ts'
 import type { Replica } from '../src/replica/replica.ts'
 import { createMemoryReplica } from '../test/memory-replica.ts'
 
@@ -42,7 +42,7 @@ const keyCount = 10_000
 /** A replica whose store answers the same to everything, for what the API costs by itself. */
 function createConstantReplica(): Replica {
   const { store, status } = createMemoryReplica()
-  const outcome: Outcome = { kind: 'done', index: 123_456, isCreated: false, body: 'x'.repeat(400) }
+  const outcome: StoreCommandResult = { kind: 'done', index: 123_456, isCreated: false, body: 'x'.repeat(400) }
   return {
     store: Object.assign(Object.create(store), { read: () => outcome }),
     appliedIndex: 234_567,
@@ -57,7 +57,7 @@ function createConstantReplica(): Replica {
 const authorizer: Authorizer = { isEnabled: false, check: (_exchange, _access, decide) => decide(true) }
 const nothing = (): void => undefined
 const createBenchHandler = (replica: Replica): ExchangeHandler =>
-  createHandler({
+  createClientApiHandler({
     replica,
     authorizer,
     members: nothing,

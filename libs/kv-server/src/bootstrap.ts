@@ -4,9 +4,9 @@
  */
 import type { Command } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
-import { type Founder, foreignData } from '@cluster/replica/parts'
+import { foreignDataDirectoryError, type InitialMember } from '@cluster/replica/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
-import type { JoinedCluster } from './join-cluster.ts'
+import type { ClusterJoinInfo } from './join-cluster.ts'
 import {
   addMemberCommand,
   clusterIdOf,
@@ -18,7 +18,7 @@ import {
   readMember,
   readMembers,
 } from './membership.ts'
-import { commit } from './replica/commit.ts'
+import { proposeAndWait } from './replica/commit.ts'
 import type { Replica } from './replica/replica.ts'
 
 /** A member's settings. Peer URLs and token matter only when the data directory is new. */
@@ -34,8 +34,8 @@ export type MemberSettings = {
   readonly clusterToken: string
   /** The peer URLs of each founding member, this one included. Default: this member founds a cluster alone. A member with new `peerUrls` also looks for the others at these. */
   readonly founders?: readonly (readonly string[])[] | undefined
-  /** The running cluster that this member joins, instead of founding one. `findCluster` asks for it. */
-  readonly joins?: JoinedCluster | undefined
+  /** The running cluster that this member joins, instead of founding one. `fetchClusterToJoin` asks for it. */
+  readonly joins?: ClusterJoinInfo | undefined
   /** The version the cluster speaks from its first start: `2.3.0`. */
   readonly clusterVersion: string
   /**
@@ -48,7 +48,11 @@ export type MemberSettings = {
 type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'joins'>
 
 /** The initial members of a new cluster. All of them need the same settings. */
-export function foundersOf({ peerUrls, clusterToken, founders = [peerUrls] }: Membership): readonly Founder[] {
+export function deriveInitialMembers({
+  peerUrls,
+  clusterToken,
+  founders = [peerUrls],
+}: Membership): readonly InitialMember[] {
   // Sorted, so that all members write the same first entry whatever the order in their settings.
   return founders
     .map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
@@ -56,11 +60,14 @@ export function foundersOf({ peerUrls, clusterToken, founders = [peerUrls] }: Me
 }
 
 /** The ids of this member and its cluster, for a new log. */
-export function identityOf(settings: Membership): { readonly memberId: string; readonly clusterId: string } {
+export function deriveMemberAndClusterId(settings: Membership): {
+  readonly memberId: string
+  readonly clusterId: string
+} {
   const { joins } = settings
   if (joins !== undefined) return { memberId: joins.memberId, clusterId: joins.clusterId }
   const memberId = memberIdOf(settings.peerUrls.map(byteStringOf), settings)
-  return { memberId, clusterId: clusterIdOf(foundersOf(settings).map(({ id }) => id)) }
+  return { memberId, clusterId: clusterIdOf(deriveInitialMembers(settings).map(({ id }) => id)) }
 }
 
 /**
@@ -84,7 +91,7 @@ export async function bootstrap(
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0) {
     const ids = others.map(({ id }) => id)
-    throw fromReplicaError(foreignData(memberId, ids))
+    throw fromReplicaError(foreignDataDirectoryError(memberId, ids))
   }
   if (readMember(store, memberId) === undefined) {
     await write(replica, addMemberCommand(memberId, settings.peerUrls.map(byteStringOf)))
@@ -102,7 +109,7 @@ export async function bootstrap(
   // not enough, because that member may fail before it gets here.
   const version = clusterVersionCommand(settings.clusterVersion)
   if (replica.members.length === 1) await write(replica, version)
-  else await commit(replica, { ...version, kind: 'create' })
+  else await proposeAndWait(replica, { ...version, kind: 'create' })
 }
 
 /** A failure does not stop the start, because the other members also find this one by the URLs in its handshake. */

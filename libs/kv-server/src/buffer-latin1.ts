@@ -1,5 +1,5 @@
 /** Reads and writes byte strings in memory with the native functions of `Buffer`. */
-import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import { type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 
 /** For fewer bytes than this, a JavaScript loop is faster than a call to `Buffer`'s native code. */
 const nativeFrom = 24
@@ -21,10 +21,10 @@ export function createBufferLatin1(): Latin1Codec {
   return {
     latin1Slice: (bytes, start, end) =>
       end - start < nativeFrom
-        ? pureLatin1.latin1Slice(bytes, start, end)
+        ? portableLatin1Codec.latin1Slice(bytes, start, end)
         : viewOf(bytes).toString('latin1', start, end),
     latin1Write: (bytes, text, at) => {
-      if (text.length < nativeFrom) pureLatin1.latin1Write(bytes, text, at)
+      if (text.length < nativeFrom) portableLatin1Codec.latin1Write(bytes, text, at)
       else viewOf(bytes).write(text, at, 'latin1')
     },
   }

@@ -8,10 +8,8 @@ import {
   type Conflict,
   checkKey,
   checkPrefix,
-  checkSignal,
-  checkWatch,
   compareKeys,
-  isBelow,
+  isKeyUnderPrefix,
   type Key,
   type Kv,
   type KvEntry,
@@ -23,6 +21,8 @@ import {
   parsePutOptions,
   type Revision,
   toRevision,
+  validateAbortSignal,
+  validateWatchArguments,
 } from '@cluster/kv'
 import {
   type Command,
@@ -31,14 +31,14 @@ import {
   type DeadlineMs,
   eventSizeBytes,
   type ListedNode,
-  type ListedPart,
+  type ListedValueChunk,
+  type StoreErrorResult,
   type StoreEvent,
   type StoreNode,
   type StorePath,
-  type StoreRefusal,
   type Watcher,
 } from '@cluster/kv-store/v2'
-import { assert, type ByteString, byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
+import { assert, type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/parts'
 import { copySubstring } from './buffer-latin1.ts'
 import type { Replica } from './replica/replica.ts'
@@ -68,7 +68,7 @@ export function createEmbeddedKv({
   schedule = setImmediate,
 }: EmbeddedKvOptions): Kv {
   const checkOpen = (signal: AbortSignal | undefined): void => {
-    checkSignal(signal)
+    validateAbortSignal(signal)
     if (signal?.aborted === true) throw aborted()
     if (closed.aborted) throw storeClosed(failure())
   }
@@ -106,9 +106,13 @@ export function createEmbeddedKv({
       case 102:
         throw namesDirectory(key)
       case 104:
-        throw new KvError('kv/invalid-key', `key ${key} leads through the value ${textOf(applied.refusal.cause)}`, {
-          hint: 'choose another key, or remove that value',
-        })
+        throw new KvError(
+          'kv/invalid-key',
+          `key ${key} leads through the value ${decodeUtf8ByteString(applied.refusal.cause)}`,
+          {
+            hint: 'choose another key, or remove that value',
+          },
+        )
       default:
         throw refusedBy(applied.refusal)
     }
@@ -192,7 +196,7 @@ export function createEmbeddedKv({
       // The root cannot be deleted, so its children are deleted one by one.
       let revision = toRevision(replica.store.index)
       for (const name of replica.store.childrenOf(pathOf('/')) ?? []) {
-        revision = await removeTree(`/${textOf(name)}`, signal)
+        revision = await removeTree(`/${decodeUtf8ByteString(name)}`, signal)
       }
       return revision
     },
@@ -248,7 +252,7 @@ function createKeyAccess(replica: EmbeddedKvOptions['replica']) {
 
 type Applied =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
-  | { readonly kind: 'refused'; readonly refusal: StoreRefusal; readonly found: KvEntry | undefined }
+  | { readonly kind: 'refused'; readonly refusal: StoreErrorResult; readonly found: KvEntry | undefined }
 
 type WatchOptions = Pick<EmbeddedKvOptions, 'replica' | 'closed' | 'failure'> & {
   readonly prefix: Key
@@ -264,7 +268,7 @@ async function* watch({
   after,
   signal,
 }: WatchOptions): AsyncGenerator<readonly KvEvent[]> {
-  checkWatch(prefix, after, signal)
+  validateWatchArguments(prefix, after, signal)
   if (signal.aborted) return
   const { store } = replica
   const path = pathOf(prefix)
@@ -378,7 +382,7 @@ const ttlOf = (deadlineMs: DeadlineMs, nowMs: number): { readonly ttlSeconds?: n
 
 const entryOf = (key: Key, node: StoreNode, nowMs: number, value = node.value ?? ''): KvEntry => ({
   key,
-  value: textOf(value),
+  value: decodeUtf8ByteString(value),
   revision: toRevision(node.modifiedIndex),
   ...(node.createdIndex === node.modifiedIndex ? {} : { createdRevision: toRevision(node.createdIndex) }),
   ...ttlOf(node.deadlineMs, nowMs),
@@ -391,12 +395,12 @@ function createCollector(top: Key, nowMs: number) {
   const directories: string[] = []
   /** A long value that arrives in pieces and is not complete yet. */
   let open: { readonly key: Key; readonly node: StoreNode; value: ByteString } | undefined
-  const addOne = (one: ListedNode | ListedPart): void => {
+  const addOne = (one: ListedNode | ListedValueChunk): void => {
     if ('more' in one) {
       if (open === undefined) return
       open.value += one.more
     } else {
-      const key = one.depth === 0 ? top : `${directories[one.depth - 1] ?? ''}/${textOf(one.name)}`
+      const key = one.depth === 0 ? top : `${directories[one.depth - 1] ?? ''}/${decodeUtf8ByteString(one.name)}`
       if (one.value === undefined) {
         directories[one.depth] = key === '/' ? '' : key
         return
@@ -405,32 +409,32 @@ function createCollector(top: Key, nowMs: number) {
     }
     if (one.bytesLeft === 0) entries.push(entryOf(open.key, open.node, nowMs, open.value))
   }
-  return { entries, add: (slice: readonly (ListedNode | ListedPart)[]): void => slice.forEach(addOne) }
+  return { entries, add: (slice: readonly (ListedNode | ListedValueChunk)[]): void => slice.forEach(addOne) }
 }
 
 /** Converts a store event for a watcher of `prefix`. Undefined if the event does not concern it. */
 function eventOf({ action, path, node, previous, index, timeMs }: StoreEvent, prefix: Key): KvEvent | undefined {
-  const key = textOf(clientPath(path))
+  const key = decodeUtf8ByteString(clientPath(path))
   const revision = toRevision(index)
   if (node === undefined) {
     const expired = action === 'expire'
     if (previous?.value !== undefined)
-      return isBelow(prefix, key) ? { type: 'delete', key, revision, expired } : undefined
-    if (isBelow(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
+      return isKeyUnderPrefix(prefix, key) ? { type: 'delete', key, revision, expired } : undefined
+    if (isKeyUnderPrefix(prefix, key)) return { type: 'delete-prefix', key, revision, expired }
     // The history also returns directories whose path is only a string prefix of the watched one (/d for /dx).
-    const isAbove = key === prefix || isBelow(key, prefix)
+    const isAbove = key === prefix || isKeyUnderPrefix(key, prefix)
     return isAbove ? { type: 'delete-prefix', key: prefix, revision, expired } : undefined
   }
-  if (!isBelow(prefix, key)) return undefined
+  if (!isKeyUnderPrefix(prefix, key)) return undefined
   if (node.value === undefined) {
     // Creating a directory or changing its TTL affects no value, unless the directory replaced one.
     return previous?.value === undefined ? undefined : { type: 'delete', key, revision, expired: false }
   }
-  return { type: 'put', key, value: textOf(node.value), revision, ...ttlOf(node.deadlineMs, timeMs) }
+  return { type: 'put', key, value: decodeUtf8ByteString(node.value), revision, ...ttlOf(node.deadlineMs, timeMs) }
 }
 
 /** Whether the error means that the key has no entry. 100: key not found; 104: an ancestor is not a directory. */
-const isNothingThere = ({ code }: StoreRefusal): boolean => code === 100 || code === 104
+const isNothingThere = ({ code }: StoreErrorResult): boolean => code === 100 || code === 104
 
 const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Conflict> =>
   err({ kind: 'conflict', key, found })
@@ -445,8 +449,8 @@ const storeClosed = (failure: Error | undefined): KvError =>
     ? new KvError('kv/unavailable', 'the store in this process has been closed', { hint: 'open it again' })
     : new KvError('kv/unavailable', 'the store in this process has failed', { cause: failure })
 
-const refusedBy = ({ code, cause }: StoreRefusal): KvError =>
-  new KvError('kv/refused', `the store refused with error ${code}: ${textOf(cause)}`)
+const refusedBy = ({ code, cause }: StoreErrorResult): KvError =>
+  new KvError('kv/refused', `the store refused with error ${code}: ${decodeUtf8ByteString(cause)}`)
 
 function failedWith(failure: ProposalFailure): KvError {
   switch (failure) {

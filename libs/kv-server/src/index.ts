@@ -5,15 +5,20 @@
  */
 
 export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/parts'
-export type { Gate } from './auth/gate.ts'
-export { identityOf, type MemberSettings } from './bootstrap.ts'
-export { hasLog } from './discovery/cluster-files.ts'
-export { type ClusterSource, type FoundRole, findRole, type RoleOptions } from './discovery/find-role.ts'
+export type { ClientAccessFilter } from './auth/gate.ts'
+export { deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
+export { hasRaftLog } from './discovery/cluster-files.ts'
+export {
+  decideMemberOrProxy,
+  type InitialClusterSource,
+  type MemberOrProxyOptions,
+  type MemberOrProxyRole,
+} from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
-export type { ProcessFacts } from './http/debug-vars.ts'
+export type { ExpvarProcessInfo } from './http/debug-vars.ts'
 export type { LogLevel } from './http/local-log.ts'
 export type { MetricsText } from './http/metrics.ts'
-export { findCluster, type JoinedCluster, type JoinOptions } from './join-cluster.ts'
+export { type ClusterJoinInfo, fetchClusterToJoin, type JoinOptions } from './join-cluster.ts'
 export { type ListedMember, type MemberState, readMemberStates } from './member-states.ts'
 export { type EmbeddedMembers, type EmbeddedStore, type OpenStoreOptions, openStore } from './open-store.ts'
 export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } from './proxy/open-proxy.ts'

@@ -1,10 +1,10 @@
 /** Asks a running cluster for this member's ID before it joins. Rules: docs/rules/etcd-v2.md §5.1, §5.2, §8.2. */
-import { type HttpClient, headerOf, readText } from '@cluster/http'
+import { getHeader, type HttpClient, readText } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import { KvServerError } from './errors.ts'
 
 /** The identity and member list that a joining member needs before it has a log. */
-export type JoinedCluster = {
+export type ClusterJoinInfo = {
   readonly memberId: string
   readonly clusterId: string
   readonly members: readonly { readonly id: string; readonly peerUrls: readonly string[] }[]
@@ -24,12 +24,12 @@ const answerMs = 5000
  * @throws KvServerError `kv-server/not-joined`: this member was not added; `kv-server/lost-log`: it has run before;
  *   `kv-server/no-answer`
  */
-export async function findCluster({ peerUrls, others, client }: JoinOptions): Promise<JoinedCluster> {
+export async function fetchClusterToJoin({ peerUrls, others, client }: JoinOptions): Promise<ClusterJoinInfo> {
   const failures: string[] = []
   let refusal: KvServerError | undefined
   for (const url of others) {
     try {
-      const { clusterId, members } = await askForMembers(url, client)
+      const { clusterId, members } = await fetchMembersFromPeer(url, client)
       const self = members.find((member) => isSame(member.peerUrls, peerUrls))
       if (self?.name === '') return { memberId: self.id, clusterId, members }
       // This peer's member list may be outdated, so the other peers are asked before the error is thrown.
@@ -66,10 +66,10 @@ type PeersMember = {
 }
 
 /** Gets the member list from a peer URL. Rejects if the answer is not one. */
-export async function askForMembers(url: string, client: JoinOptions['client'], signal?: AbortSignal) {
+export async function fetchMembersFromPeer(url: string, client: JoinOptions['client'], signal?: AbortSignal) {
   const response = await client.fetch({ url: `${url}/members`, timeToHeadersMs: answerMs, signal })
   const text = await readText(response.body)
-  const clusterId = headerOf(response.headers, 'x-etcd-cluster-id')
+  const clusterId = getHeader(response.headers, 'x-etcd-cluster-id')
   if (response.status !== 200 || clusterId === undefined)
     throw new Error(`status ${response.status} for ${url}/members`)
   // etcd sends IDs as 64-bit numbers, which `JSON.parse` would round.

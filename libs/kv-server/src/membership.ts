@@ -3,7 +3,7 @@
  * Rules: docs/rules/etcd-v2.md §2.1, §3.1, §8.1.
  */
 import { createHash } from 'node:crypto'
-import { escapeGoJson, goString, goStrings, parseGoJson, readGoFields } from '@cluster/go-text'
+import { escapeGoJson, parseGoJson, readGoFields, stringFieldReader, stringSliceFieldReader } from '@cluster/go-text'
 import type { Command, Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
@@ -166,7 +166,7 @@ export const readRemovedMembers = (store: Store): readonly string[] => store.chi
  * Counts the reads of the current and removed members that etcd makes before each membership change, so that the
  * store's stats match etcd's.
  */
-export function countMembershipReads(store: Store): void {
+export function addMemberReadsToStats(store: Store): void {
   store.countRead(store.childrenOf(membersPath) !== undefined)
   store.countRead(store.childrenOf(removedPath) !== undefined)
 }
@@ -181,9 +181,9 @@ function readAttributes(json: ByteString): Partial<Member> {
   readGoFields(
     parsed.value,
     {
-      name: goString((name) => set({ name })),
-      peerURLs: goStrings((peerUrls) => set({ peerUrls: peerUrls ?? [] })),
-      clientURLs: goStrings((clientUrls) => set({ clientUrls: clientUrls ?? [] })),
+      name: stringFieldReader((name) => set({ name })),
+      peerURLs: stringSliceFieldReader((peerUrls) => set({ peerUrls: peerUrls ?? [] })),
+      clientURLs: stringSliceFieldReader((clientUrls) => set({ clientUrls: clientUrls ?? [] })),
     },
     'Member',
   )

@@ -4,9 +4,9 @@
  * @packageDocumentation
  */
 
-export { bootstrap, foundersOf, identityOf, type MemberSettings } from './bootstrap.ts'
-export { findCluster } from './join-cluster.ts'
-export type { Replica, Settled } from './replica/replica.ts'
+export { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
+export { fetchClusterToJoin } from './join-cluster.ts'
+export type { ProposalResult, Replica } from './replica/replica.ts'
 export { type RunningReplica, type StoreReplicaOptions, startStoreReplica } from './replica/store-replica.ts'
-export { submit } from './replica/submit.ts'
-export { createMembersPart } from './v2/members.ts'
+export { submitCommand } from './replica/submit.ts'
+export { createMembersHandler } from './v2/members.ts'

@@ -1,8 +1,8 @@
 /** A durable store in this process, as a `Kv`. It can also serve the etcd v2 API to other processes. */
 import type { HttpListener, ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
-import { byteStringOf, isClusterError, textOf } from '@cluster/prelude'
-import type { ChangeOptions } from '@cluster/replica/parts'
+import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/prelude'
+import type { MembershipChangeOptions } from '@cluster/replica/parts'
 import { WalError } from '@cluster/wal'
 import type { ListedMember } from './member-states.ts'
 import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
@@ -27,7 +27,7 @@ export type EmbeddedMembers = {
    */
   readonly add: (peerUrls: readonly string[]) => Promise<void>
   /** Removes a member permanently, unless that would cost the majority and is not forced. @throws KvServerError, ReplicaError */
-  readonly remove: (id: string, options?: ChangeOptions) => Promise<void>
+  readonly remove: (id: string, options?: MembershipChangeOptions) => Promise<void>
 }
 
 /** An open store. Disposing of it calls `close` with a grace period of one second. */
@@ -94,8 +94,8 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
   list: async () =>
     readMembers(replica.store).map(({ id, name, peerUrls }) => ({
       id,
-      name: textOf(name),
-      peerUrls: peerUrls.map(textOf),
+      name: decodeUtf8ByteString(name),
+      peerUrls: peerUrls.map(decodeUtf8ByteString),
     })),
   add: async (urls) => {
     const peerUrls = urls.map(byteStringOf)

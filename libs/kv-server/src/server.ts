@@ -8,12 +8,12 @@ import { existsSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { Worker } from 'node:worker_threads'
 import {
-  type BrowserAccess,
-  createRefusalLog,
+  type AllowedHostsAndOrigins,
+  createRefusedConnectionLog,
   type ExchangeLimits,
   type HttpListener,
   type ListenAddress,
-  type RefusalLog,
+  type RefusedConnectionLog,
   renderListenAddress,
   type ServerTls,
   serveExchanges,
@@ -30,39 +30,39 @@ import {
 } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
-  checkClusterIsLost,
-  createForceMarker,
+  applySnapshotLimitDefaults,
+  assertQuorumIsLost,
+  createForceNewClusterMarker,
   type ElectionTiming,
-  encodeFounders,
-  entryBytesMaxOf,
-  fullSnapshotLimits,
-  newLogIncarnation,
+  encodeInitialMembers,
+  entryBytesMaxForSegment,
   openPipeline,
-  type PeerPort,
+  type PeerListenerOptions,
   type Pipeline,
   processTimers,
+  randomLogIncarnationId,
   type SnapshotLimits,
 } from '@cluster/replica/parts'
 import { openSnapshots } from '@cluster/wal'
 import { createAuthorizer } from './auth/authorizer.ts'
 import { createBlockingHasher } from './auth/bcrypt-hasher.ts'
-import type { Gate } from './auth/gate.ts'
+import type { ClientAccessFilter } from './auth/gate.ts'
 import { createPasswordChecker, type PasswordHasher } from './auth/passwords.ts'
 import { createThreadHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
-import { bootstrap, foundersOf, identityOf, type MemberSettings } from './bootstrap.ts'
+import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import { createBufferLatin1 } from './buffer-latin1.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
-import type { ProcessFacts } from './http/debug-vars.ts'
-import { createHandler } from './http/handler.ts'
+import type { ExpvarProcessInfo } from './http/debug-vars.ts'
+import { createClientApiHandler } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
 import type { MetricsText } from './http/metrics.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthHandler } from './v2/auth.ts'
 import { resetRootPassword } from './v2/auth-users.ts'
-import { createMembersPart } from './v2/members.ts'
+import { createMembersHandler } from './v2/members.ts'
 
 export type ServerOptions = {
   /** The data directory, created if missing. Its parent must exist. */
@@ -72,7 +72,7 @@ export type ServerOptions = {
   /** Default: name `default`, etcd's default peer URLs and token, client URLs as listened on. */
   readonly member?: Partial<MemberSettings> | undefined
   /** Where to listen for other members. Without it, the cluster cannot have more than this member. */
-  readonly peerPort?: PeerPort | undefined
+  readonly peerPort?: PeerListenerOptions | undefined
   /** Aborts the start, which may wait a long time for the other members. Once the server is open, use `close`. */
   readonly signal?: AbortSignal | undefined
   /** Refuses membership changes that would leave fewer started members than a quorum. Default: false. */
@@ -95,9 +95,9 @@ export type ServerOptions = {
   /** Allowed CORS origins; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
   /** Names by which clients may call this server, beside those in its client URLs, IP addresses and localhost. */
-  readonly access?: Omit<BrowserAccess, 'origins'> | undefined
+  readonly access?: Omit<AllowedHostsAndOrigins, 'origins'> | undefined
   /** Limits some clients, for example by their certificates. Default: none. */
-  readonly gate?: Gate | undefined
+  readonly gate?: ClientAccessFilter | undefined
   readonly limits?: ExchangeLimits | undefined
   readonly log?: Logger | undefined
   readonly meter?: Meter | undefined
@@ -105,7 +105,7 @@ export type ServerOptions = {
   /** Renders the body of `/metrics`. By default it is empty. */
   readonly renderMetrics?: () => Promise<MetricsText>
   readonly setLogLevel?: (level: LogLevel) => void
-  readonly processFacts?: ProcessFacts | undefined
+  readonly processFacts?: ExpvarProcessInfo | undefined
   readonly serverVersion?: string | undefined
   /**
    * Called once when the store has failed: a thread died, or the log is broken. Nothing is acknowledged any more; end
@@ -168,7 +168,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
   }
   try {
     const { keep, ...limits } = options.snapshots ?? {}
-    const entryBytesMax = entryBytesMaxOf(options.segmentSizeBytes ?? 64 * 1024 * 1024)
+    const entryBytesMax = entryBytesMaxForSegment(options.segmentSizeBytes ?? 64 * 1024 * 1024)
     const pipeline = await pipelineOf(options, clock, log)
     const replica: RunningReplica = await startStoreReplica({
       pipeline,
@@ -178,15 +178,15 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       log,
       meter,
       directory: options.directory,
-      snapshotLimits: fullSnapshotLimits(limits),
+      snapshotLimits: applySnapshotLimitDefaults(limits),
       entryBytesMax,
       codec: createBufferLatin1(),
       storeOptions: { codec: createBufferLatin1(), hashSeed: randomInt(2 ** 32) },
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
-      forceMarker: createForceMarker(options.directory),
+      forceMarker: createForceNewClusterMarker(options.directory),
       beforeForcing: (view) =>
-        checkClusterIsLost(view, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
+        assertQuorumIsLost(view, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
       membershipPolicy: { isStrict: options.isStrictReconfiguration, isStandalone: options.peerPort === undefined },
       proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
       signal: options.signal,
@@ -201,7 +201,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     closers.push(() => replica.close(graceMs))
     const addresses = options.listen.map(({ address, tls }) => urlOf(address, tls !== undefined))
     await bootstrap(replica, { ...defaultMember, clientUrls: addresses, ...options.member }, options.signal, log)
-    const refusals = createRefusalLog(log, () =>
+    const refusals = createRefusedConnectionLog(log, () =>
       options.listen.map(({ address }) => renderListenAddress(address)).join(', '),
     )
     closers.push(refusals.stop)
@@ -244,7 +244,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
 }
 
 /** The hosts of the member's client URLs are always allowed. */
-function accessOf({ access, corsOrigins = [], member }: ServerOptions): BrowserAccess {
+function accessOf({ access, corsOrigins = [], member }: ServerOptions): AllowedHostsAndOrigins {
   const advertised = (member?.clientUrls ?? []).flatMap((url) => (URL.canParse(url) ? [new URL(url).hostname] : []))
   return {
     settings: { hosts: 'access.hosts', origins: 'corsOrigins' },
@@ -257,8 +257,12 @@ function accessOf({ access, corsOrigins = [], member }: ServerOptions): BrowserA
 function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<Pipeline> {
   const { directory, segmentSizeBytes } = options
   const member: MemberSettings = { ...defaultMember, clientUrls: [], ...options.member }
-  const location = { directory, identity: { ...identityOf(member), extra: newLogIncarnation() }, segmentSizeBytes }
-  const founding = member.joins === undefined ? encodeFounders(foundersOf(member)) : null
+  const location = {
+    directory,
+    identity: { ...deriveMemberAndClusterId(member), extra: randomLogIncarnationId() },
+    segmentSizeBytes,
+  }
+  const founding = member.joins === undefined ? encodeInitialMembers(deriveInitialMembers(member)) : null
   const configured = { own: member.peerUrls, all: member.founders?.flat() ?? [] }
   return openPipeline({
     workerFile: options.threads === 'none' ? undefined : workerFileOf(options),
@@ -294,7 +298,13 @@ const noWorker = (where: string): KvServerError =>
     hint: `${workerHint}, or threads: 'none'`,
   })
 
-function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, meter: Meter, refusals: RefusalLog) {
+function assembleHandler(
+  options: ServerOptions,
+  replica: Replica,
+  log: Logger,
+  meter: Meter,
+  refusals: RefusedConnectionLog,
+) {
   const onFailure = (error: unknown): void => log.error('request failed', { reason: describeError(error).join('; ') })
   const { hasher, closeHandler } = openHasher(options)
   const records = createAuthRecords(replica.store)
@@ -307,11 +317,11 @@ function assembleHandler(options: ServerOptions, replica: Replica, log: Logger, 
   })
   const authorizer = createAuthorizer({ replica, records, passwords })
   const { corsOrigins, serverVersion } = options
-  const handler = createHandler({
+  const handler = createClientApiHandler({
     replica,
     authorizer,
     gate: options.gate,
-    members: createMembersPart({ replica, authorizer, onFailure }),
+    members: createMembersHandler({ replica, authorizer, onFailure }),
     auth: createAuthHandler({ replica, authorizer, records, hasher, onFailure }),
     name: byteStringOf(options.member?.name ?? defaultMember.name),
     renderMetrics: options.renderMetrics ?? noMetrics,
@@ -351,7 +361,7 @@ function openHasher(options: ServerOptions): {
 }
 
 const noMetrics = (): Promise<MetricsText> => Promise.resolve({ contentType: 'text/plain; version=0.0.4', text: '' })
-const noFacts: ProcessFacts = { commandLine: [], fileDescriptorsMax: 0, memory: () => ({}) }
+const noFacts: ExpvarProcessInfo = { commandLine: [], fileDescriptorsMax: 0, memory: () => ({}) }
 
 function urlOf(address: ListenAddress, isTls: boolean): string {
   if (address.kind !== 'tcp') return ''

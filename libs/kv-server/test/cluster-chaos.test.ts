@@ -3,7 +3,7 @@
  * What was acknowledged is there in the end, once, on all of them. A seed decides everything.
  */
 import { seededRandom } from '@cluster/prelude'
-import { allSurvives, nothingSurvives, type Survival } from '@cluster/testing/memory-disk'
+import { dropAllUnsyncedWrites, keepAllUnsyncedWrites, type PowerCutSurvivalPolicy } from '@cluster/testing/memory-disk'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
@@ -35,7 +35,7 @@ async function run(seed: number): Promise<void> {
       if (lives.get(id) === life) members.set(id, member)
     })
   }
-  const restart = (id: string, survival: Survival): void => {
+  const restart = (id: string, survival: PowerCutSurvivalPolicy): void => {
     const disk = disks.get(id)
     if (disk !== undefined) disks.set(id, disk.crash(survival))
     members.delete(id)
@@ -47,7 +47,7 @@ async function run(seed: number): Promise<void> {
     const loss = below(4) === 0 ? 0.2 : 0
     network.passes = ({ from, to }) => from !== cut && to !== cut && random.next() >= loss
     const id = ids[below(3)] ?? ''
-    if (below(8) === 0) restart(id, below(2) === 0 ? nothingSurvives : allSurvives)
+    if (below(8) === 0) restart(id, below(2) === 0 ? dropAllUnsyncedWrites : keepAllUnsyncedWrites)
     for (const member of members.values()) {
       for (let count = below(5); count > 0; count -= 1) {
         written += 1

@@ -1,13 +1,13 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import { openSocketPeers, type PeerMessage, type SocketPeers } from '@cluster/replica/parts'
-import { type MemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
+import { openSocketTransport, type PeerMessage, type SocketTransport } from '@cluster/replica/parts'
+import { dropAllUnsyncedWrites, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it, vi } from 'vitest'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
 import { readMember, readMembers } from '../src/membership.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
-import { submit } from '../src/replica/submit.ts'
-import { createStats } from '../src/v2/stats.ts'
+import { submitCommand } from '../src/replica/submit.ts'
+import { createStatsHandlers } from '../src/v2/stats.ts'
 import { FakeExchange } from './fake-exchange.ts'
 import { createCluster, ids } from './local-cluster.ts'
 import { append, propose, set } from './local-replica.ts'
@@ -15,7 +15,7 @@ import { append, propose, set } from './local-replica.ts'
 const isLeader = (replica: RunningReplica): boolean => replica.status.isLeader
 
 const quorumRead = (replica: RunningReplica, path: string) =>
-  new Promise((resolve) => submit(replica, { kind: 'get', path, isRecursive: false, isSorted: false }, resolve))
+  new Promise((resolve) => submitCommand(replica, { kind: 'get', path, isRecursive: false, isSorted: false }, resolve))
 
 describe('three members', () => {
   it('agree on every write, whichever member it was given to', async () => {
@@ -202,7 +202,7 @@ describe('three members', () => {
     for (let at = 0; at < 30; at += 1) await settle(propose(first, set(`${at}`, 'x')))
     for (const id of ids) {
       const disk = disks.get(id)
-      if (disk !== undefined) disks.set(id, disk.crash(nothingSurvives))
+      if (disk !== undefined) disks.set(id, disk.crash(dropAllUnsyncedWrites))
     }
     const again = await settle(Promise.all(ids.map((id) => start(id))))
     await until(() => again.every(({ store }) => store.childrenOf('/1')?.length === 30))
@@ -568,7 +568,7 @@ describe('three members', () => {
     await settle(members[0].changeMembers({ kind: 'add', id: 'd4', peerUrls: ['http://d4:2380'] }))
     let crashed: MemoryDisk | undefined
     network.passes = ({ type, from }) => {
-      if (type === 'append-accepted' && from === 'd4') crashed ??= disks.get('d4')?.crash(nothingSurvives)
+      if (type === 'append-accepted' && from === 'd4') crashed ??= disks.get('d4')?.crash(dropAllUnsyncedWrites)
       return crashed === undefined || from !== 'd4'
     }
     void start('d4')
@@ -626,7 +626,7 @@ describe('three members', () => {
     expect(left.members).toEqual(['b2'])
     await settle(propose(left, append('x')))
     const disk = disks.get('b2')
-    if (disk !== undefined) disks.set('b2', disk.crash(nothingSurvives))
+    if (disk !== undefined) disks.set('b2', disk.crash(dropAllUnsyncedWrites))
     const again = await settle(start('b2'))
     expect((await settle(propose(again, append('x')))).kind).toBe('applied')
     expect([again.members, again.store.childrenOf('/1/queue')?.length]).toEqual([['b2'], 5])
@@ -645,7 +645,7 @@ describe('three members', () => {
     await pass(100)
     for (const isForced of [true, false]) {
       const disk = disks.get(memberId)
-      if (disk !== undefined) disks.set(memberId, disk.crash(nothingSurvives))
+      if (disk !== undefined) disks.set(memberId, disk.crash(dropAllUnsyncedWrites))
       const alone = await settle(start(memberId, isForced))
       members.push(alone)
       expect([alone.members, alone.store.childrenOf('/0/members')]).toEqual([[memberId], [memberId]])
@@ -722,7 +722,7 @@ describe('three members', () => {
     network.passes = ({ to }) => to !== cut
     await pass(3000)
     const exchange = new FakeExchange({ target: '/v2/stats/leader' })
-    createStats({ replica: leader, name: '', utcOffsetMinutes: () => 0 }).leader(exchange)
+    createStatsHandlers({ replica: leader, name: '', utcOffsetMinutes: () => 0 }).leader(exchange)
     const { followers } = JSON.parse(exchange.answer?.body ?? '')
     expect(Object.keys(followers)).toEqual([near, cut])
     expect(Object.keys(followers[near].latency)).toEqual([
@@ -750,12 +750,12 @@ describe('three members', () => {
 
   it('§1.6 talk over sockets, and only to their own cluster', async () => {
     const open = () =>
-      openSocketPeers({
+      openSocketTransport({
         listen: [{ address: { kind: 'tcp', host: '127.0.0.1', port: 0 } }],
         say: () => undefined,
       })
     const peers = new Map(await Promise.all(ids.map(async (id) => [id, await open()] as const)))
-    const of = (id: string): SocketPeers => {
+    const of = (id: string): SocketTransport => {
       const found = peers.get(id)
       if (found === undefined) throw new Error(`no member ${id}`)
       return found

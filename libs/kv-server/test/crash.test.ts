@@ -1,11 +1,11 @@
 /** The machine stops at every single change of the disk that a scripted history makes. docs/rules/raft.md trap 1. */
 import type { Command } from '@cluster/kv-store/v2'
 import {
-  allSurvives,
   createMemoryDisk,
+  dropAllUnsyncedWrites,
+  keepAllUnsyncedWrites,
   type MemoryDisk,
-  nothingSurvives,
-  type Survival,
+  type PowerCutSurvivalPolicy,
 } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
@@ -33,9 +33,9 @@ async function history(disk: MemoryDisk, known: Known): Promise<void> {
   }
 }
 
-const survivals: readonly (readonly [string, Survival])[] = [
-  ['everything reached the disk', allSurvives],
-  ['nothing unflushed did', nothingSurvives],
+const survivals: readonly (readonly [string, PowerCutSurvivalPolicy])[] = [
+  ['everything reached the disk', keepAllUnsyncedWrites],
+  ['nothing unflushed did', dropAllUnsyncedWrites],
   [
     'every other write did, in halves',
     {

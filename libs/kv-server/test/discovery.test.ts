@@ -6,7 +6,7 @@ import { silentLogger } from '@cluster/prelude'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { discoverByToken } from '../src/discovery/by-token.ts'
 import { writeClusterFile } from '../src/discovery/cluster-files.ts'
-import { findRole, type RoleOptions } from '../src/discovery/find-role.ts'
+import { decideMemberOrProxy, type MemberOrProxyOptions } from '../src/discovery/find-role.ts'
 import { type MemoryServer, startMemoryServer } from './memory-server.ts'
 
 let registry: MemoryServer
@@ -24,8 +24,8 @@ const { signal } = new AbortController()
 const read = async (url: string): Promise<string> => (await fetch(url)).text()
 const put = (url: string, value: string) => fetch(url, { method: 'PUT', body: new URLSearchParams({ value }) })
 const newToken = (size: number): Promise<string> => read(`${registry.url}/new?size=${size}`)
-const start = (url: string, name: string, options: Partial<RoleOptions> = {}) =>
-  findRole({
+const start = (url: string, name: string, options: Partial<MemberOrProxyOptions> = {}) =>
+  decideMemberOrProxy({
     directory: join(folder, name),
     name,
     peerUrls: [`http://${name}:2380`],

@@ -1,6 +1,6 @@
 /** The limits that docs/operating.md tells operators are those that the programs run with. */
 import { readFileSync } from 'node:fs'
-import { exchangeLimits, processLimits, serveLimits } from '@cluster/http'
+import { defaultExchangeLimits, defaultServeLimits, processWideListenerLimits } from '@cluster/http'
 import { storeLimits } from '@cluster/kv-store/v2'
 import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
@@ -16,22 +16,22 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
   [
     'Each client of the store',
     {
-      'request head': `${size(exchangeLimits.headSizeBytesMax)}, complete within ${time(exchangeLimits.headTimeoutMs)}`,
+      'request head': `${size(defaultExchangeLimits.headSizeBytesMax)}, complete within ${time(defaultExchangeLimits.headTimeoutMs)}`,
       form: size(serverLimits.formSizeBytesMax),
-      body: `complete within ${time(exchangeLimits.bodyTimeoutMs)}`,
-      'idle connection': time(exchangeLimits.idleTimeoutMs),
-      'requests sent before the answer to the last one': `${size(exchangeLimits.aheadSizeBytesMax)} for ${time(exchangeLimits.aheadTimeoutMs)}`,
-      'unread answer': `${time(exchangeLimits.stallTimeoutMs)} without progress`,
+      body: `complete within ${time(defaultExchangeLimits.bodyTimeoutMs)}`,
+      'idle connection': time(defaultExchangeLimits.idleTimeoutMs),
+      'requests sent before the answer to the last one': `${size(defaultExchangeLimits.aheadSizeBytesMax)} for ${time(defaultExchangeLimits.aheadTimeoutMs)}`,
+      'unread answer': `${time(defaultExchangeLimits.stallTimeoutMs)} without progress`,
       'unread events of a watcher': `${storeLimits.eventsBehindMax}, or ${size(storeLimits.bytesBehindMax)}`,
     },
   ],
   [
     'All listeners of a process',
     {
-      connections: `limit of open files minus ${processLimits.descriptorsKept}; ${count(exchangeLimits.connectionsMax)} per listener`,
-      'unfinished TLS handshakes': count(processLimits.handshakesMax),
-      'incomplete requests': size(processLimits.incomingBytesMax),
-      'unread answers': size(processLimits.outgoingBytesMax),
+      connections: `limit of open files minus ${processWideListenerLimits.descriptorsKept}; ${count(defaultExchangeLimits.connectionsMax)} per listener`,
+      'unfinished TLS handshakes': count(processWideListenerLimits.handshakesMax),
+      'incomplete requests': size(processWideListenerLimits.incomingBytesMax),
+      'unread answers': size(processWideListenerLimits.outgoingBytesMax),
     },
   ],
   [
@@ -47,11 +47,11 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
   [
     "Each client of fleetd's API",
     {
-      'request head': `${size(serveLimits.headerSizeBytesMax)}, complete within ${time(serveLimits.headTimeoutMs)}`,
-      body: `${size(serveLimits.bodySizeBytesMax)}, complete within ${time(serveLimits.requestTimeoutMs)}`,
-      'idle connection': time(serveLimits.keepAliveTimeoutMs),
-      'unread answer': `${time(serveLimits.stallTimeoutMs)} without progress`,
-      connections: count(serveLimits.connectionsMax),
+      'request head': `${size(defaultServeLimits.headerSizeBytesMax)}, complete within ${time(defaultServeLimits.headTimeoutMs)}`,
+      body: `${size(defaultServeLimits.bodySizeBytesMax)}, complete within ${time(defaultServeLimits.requestTimeoutMs)}`,
+      'idle connection': time(defaultServeLimits.keepAliveTimeoutMs),
+      'unread answer': `${time(defaultServeLimits.stallTimeoutMs)} without progress`,
+      connections: count(defaultServeLimits.connectionsMax),
     },
   ],
 ]

@@ -1,7 +1,7 @@
 /** Three members in one process, each with a disk of its own, over a network in memory. */
 
 import type { StoreOptions } from '@cluster/kv-store/v2'
-import { encodeFounders, type Peers, type SnapshotLimits } from '@cluster/replica/parts'
+import { encodeInitialMembers, type PeerTransport, type SnapshotLimits } from '@cluster/replica/parts'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica } from './local-replica.ts'
@@ -30,14 +30,14 @@ export function createCluster({
   readonly onFatal?: (id: string, error: Error) => void
   /** How far a member's wall clock is ahead. */
   readonly aheadMs?: (id: string) => number
-  readonly join?: (id: string) => Peers
+  readonly join?: (id: string) => PeerTransport
   /** One turn of the event loop. With real sockets it must take time, or elections would be over before a packet arrives. */
   readonly turn?: () => Promise<unknown>
   readonly peerUrlOf?: (id: string) => string
 } = {}) {
   const clock = createTestClock()
   const network = createMemoryNetwork()
-  const founding = encodeFounders(ids.map((id) => ({ id, peerUrls: [peerUrlOf(id)] })))
+  const founding = encodeInitialMembers(ids.map((id) => ({ id, peerUrls: [peerUrlOf(id)] })))
   const disks = new Map<string, MemoryDisk>(ids.map((id) => [id, createMemoryDisk(['/data'])]))
   let origin = seed * 1000
   const until = async <T>(find: () => T | undefined | false): Promise<T> => {

@@ -2,15 +2,15 @@
 import type { Command, StoreOptions } from '@cluster/kv-store/v2'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
-  type Caller,
-  createLocalPipeline,
-  fullSnapshotLimits,
-  type Peers,
+  applySnapshotLimitDefaults,
+  createSingleThreadPipeline,
+  type PeerTransport,
+  type ProposalCancellation,
   type SnapshotLimits,
   type Timers,
 } from '@cluster/replica/parts'
 import { type Disk, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
-import type { Settled } from '../src/replica/replica.ts'
+import type { ProposalResult } from '../src/replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from '../src/replica/store-replica.ts'
 
 export type LocalReplicaOptions = {
@@ -24,7 +24,7 @@ export type LocalReplicaOptions = {
   readonly storeOptions?: StoreOptions | undefined
   readonly recentMax?: number | undefined
   /** Default: a member that is alone. */
-  readonly member?: { readonly id: string; readonly peers: Peers; readonly founding: Uint8Array | null }
+  readonly member?: { readonly id: string; readonly peers: PeerTransport; readonly founding: Uint8Array | null }
 }
 
 /** Wall and monotonic time, each moved by the test, and timers that follow the monotonic one. */
@@ -97,7 +97,7 @@ export function openLocalReplica({
     monotonicMs: clock.monotonicMs,
   })
   return startStoreReplica({
-    pipeline: createLocalPipeline({
+    pipeline: createSingleThreadPipeline({
       opened,
       origin,
       monotonicMs: clock.monotonicMs,
@@ -119,7 +119,7 @@ export function openLocalReplica({
     log,
     meter: silentMeter,
     directory: dataDirectory,
-    snapshotLimits: fullSnapshotLimits(limits),
+    snapshotLimits: applySnapshotLimitDefaults(limits),
     storeOptions,
     entryBytesMax: 8192,
     proposalTimeoutMs: 7000,
@@ -128,8 +128,11 @@ export function openLocalReplica({
   })
 }
 
-export const propose = (replica: RunningReplica, command: Command, caller?: Caller): Promise<Settled> =>
-  new Promise((resolve) => replica.propose(command, resolve, caller))
+export const propose = (
+  replica: RunningReplica,
+  command: Command,
+  caller?: ProposalCancellation,
+): Promise<ProposalResult> => new Promise((resolve) => replica.propose(command, resolve, caller))
 
 export const set = (key: string, value: string, deadlineMs?: number): Command => ({
   kind: 'set',

@@ -1,9 +1,9 @@
 /** A network in memory between members: in order, and without loss as long as the test cuts nothing. */
-import type { PeerMessage, Peers } from '@cluster/replica/parts'
+import type { PeerMessage, PeerTransport } from '@cluster/replica/parts'
 
 export interface MemoryNetwork {
   /** The end of one member. A new one replaces the old: the process was started again. */
-  readonly join: (id: string) => Peers
+  readonly join: (id: string) => PeerTransport
   /** Whether a message arrives; the test sets it. */
   passes: (message: PeerMessage) => boolean
   /** Brings a message that the test has held back. */

@@ -1,9 +1,9 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
 import { type Command, createStore, type Store } from '@cluster/kv-store/v2'
 import { checkMembershipChange, type ProposalFailure, type ReplicaStatus } from '@cluster/replica/parts'
-import { NotCommitted } from '../src/replica/commit.ts'
+import { NotCommittedError } from '../src/replica/commit.ts'
 import { createMembershipStore } from '../src/replica/membership-store.ts'
-import type { Replica, Settled } from '../src/replica/replica.ts'
+import type { ProposalResult, Replica } from '../src/replica/replica.ts'
 
 export type MemoryReplicaOptions = {
   /** The store's time; the test moves it. */
@@ -38,7 +38,7 @@ export function createMemoryReplica({
   let appliedIndex = 4
   const memberId = '8e9e05c52164694d'
 
-  const apply = (command: Command): Settled => {
+  const apply = (command: Command): ProposalResult => {
     appliedIndex += 1
     const outcome = store.apply(command, { index: appliedIndex, timeMs: clock.nowMs })
     return { kind: 'applied', outcome, index: appliedIndex, term: 2 }
@@ -61,7 +61,7 @@ export function createMemoryReplica({
       const state = { ...membership.read(''), voters: [memberId], silent: [] }
       const refusal = checkMembershipChange(change, state, { isStandalone: true })
       if (refusal !== undefined) throw refusal
-      if (replica.failure !== undefined) throw new NotCommitted('a membership change', replica.failure)
+      if (replica.failure !== undefined) throw new NotCommittedError('a membership change', replica.failure)
       appliedIndex += 1
       membership.change(change, appliedIndex)
     },

@@ -5,9 +5,9 @@ import { createBlockingHasher } from '../src/auth/bcrypt-hasher.ts'
 import { createPasswordChecker } from '../src/auth/passwords.ts'
 import { createAuthRecords } from '../src/auth/records.ts'
 import { bootstrap } from '../src/bootstrap.ts'
-import { createHandler } from '../src/http/handler.ts'
+import { createClientApiHandler } from '../src/http/handler.ts'
 import { createAuthHandler } from '../src/v2/auth.ts'
-import { createMembersPart } from '../src/v2/members.ts'
+import { createMembersHandler } from '../src/v2/members.ts'
 import { createMemoryReplica, type MemoryReplica } from './memory-replica.ts'
 
 export type MemoryServer = AsyncDisposable & { readonly url: string; readonly replica: MemoryReplica }
@@ -31,10 +31,10 @@ export async function startMemoryServer(): Promise<MemoryServer> {
     clusterToken: 'etcd-cluster',
     clusterVersion: '2.3.0',
   })
-  const handler = createHandler({
+  const handler = createClientApiHandler({
     replica,
     authorizer,
-    members: createMembersPart({ replica, authorizer }),
+    members: createMembersHandler({ replica, authorizer }),
     auth: createAuthHandler({ replica, authorizer, records, hasher }),
     name: 'default',
     renderMetrics: () => Promise.resolve({ contentType: 'text/plain; version=0.0.4', text: 'etcd_memory 1\n' }),

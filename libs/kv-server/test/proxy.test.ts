@@ -10,7 +10,7 @@ import { createHttpClient, type FetchRequest, readText, serveExchanges } from '@
 import { freePort } from '@cluster/testing/support/free-port'
 import { selfSigned } from '@cluster/testing/support/self-signed'
 import { expect, it, onTestFinished } from 'vitest'
-import { createEndpoints } from '../src/proxy/endpoints.ts'
+import { createProxyEndpointPool } from '../src/proxy/endpoints.ts'
 import { openProxy, type ProxyOptions } from '../src/proxy/open-proxy.ts'
 
 async function serve(listener: RequestListener) {
@@ -193,7 +193,7 @@ it('does not ask itself for ever when a member advertises its address', async ()
 
 it('a member that has failed comes back after its time, as the last one', () => {
   let nowMs = 0
-  const endpoints = createEndpoints(5000, { monotonicMs: () => nowMs }, { next: () => 0 })
+  const endpoints = createProxyEndpointPool(5000, { monotonicMs: () => nowMs }, { next: () => 0 })
   endpoints.replace(['a', 'b'])
   endpoints.suspend('a')
   endpoints.replace(['a', 'b'])

@@ -2,7 +2,7 @@
 import type { Command } from '@cluster/kv-store/v2'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
-import type { Settled } from '../src/replica/replica.ts'
+import type { ProposalResult } from '../src/replica/replica.ts'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
 
@@ -16,7 +16,7 @@ const until = async (holds: () => boolean): Promise<void> => {
     await turns(1)
   }
 }
-const failureOf = (settled: Settled): string => (settled.kind === 'failed' ? settled.failure : settled.kind)
+const failureOf = (settled: ProposalResult): string => (settled.kind === 'failed' ? settled.failure : settled.kind)
 const stored = (replica: RunningReplica, key: string): string | undefined => replica.store.valueOf(`/1/${key}`)
 
 describe('time', () => {

@@ -8,7 +8,7 @@ import { type Built, buildEntries } from '@cluster/testing/support/build-entries
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { MemberSettings } from '../src/bootstrap.ts'
-import { findCluster } from '../src/join-cluster.ts'
+import { fetchClusterToJoin } from '../src/join-cluster.ts'
 import { openServer, type Server } from '../src/server.ts'
 
 /** An election takes its time on a busy machine. */
@@ -82,9 +82,9 @@ it('a store that was alone takes in another one, which has everything then', asy
   await using first = await openServer({ ...common, ...peersOf(0), member: { ...member, peerUrls: urls.slice(0, 1) } })
   await using client = createHttpClient()
   const asked = { peerUrls: urls.slice(1), others: urls.slice(0, 1), client }
-  await expect(findCluster(asked)).rejects.toMatchObject({ code: 'kv-server/not-joined' })
+  await expect(fetchClusterToJoin(asked)).rejects.toMatchObject({ code: 'kv-server/not-joined' })
   await first.replica.changeMembers({ kind: 'add', id: 'b2', peerUrls: asked.peerUrls })
-  const joins = await findCluster(asked)
+  const joins = await fetchClusterToJoin(asked)
   await using second = await openServer({
     ...common,
     ...peersOf(1),
@@ -150,7 +150,7 @@ it('the first member of a grown cluster ends when it comes back with an empty di
   const join = async (at: number): Promise<Server> => {
     const peerUrls = urls.slice(at, at + 1)
     await first.replica.changeMembers({ kind: 'add', id: `b${at}`, peerUrls, votesAtOnce: true })
-    return start(at, { joins: await findCluster({ peerUrls, others: urls.slice(0, 1), client }) })
+    return start(at, { joins: await fetchClusterToJoin({ peerUrls, others: urls.slice(0, 1), client }) })
   }
   await using second = await join(1)
   await using third = await join(2)

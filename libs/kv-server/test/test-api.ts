@@ -1,6 +1,6 @@
 /** The whole API over a replica in memory, with turns of the loop and timers in the hands of the test. */
-import type { Access, Authorizer } from '../src/http/api-ports.ts'
-import { createHandler, type HandlerOptions } from '../src/http/handler.ts'
+import type { Authorizer, RequiredAccess } from '../src/http/api-ports.ts'
+import { type ClientApiHandlerOptions, createClientApiHandler } from '../src/http/handler.ts'
 import { FakeExchange, type FakeRequest } from './fake-exchange.ts'
 import { createMemoryReplica, type MemoryReplica } from './memory-replica.ts'
 
@@ -8,7 +8,7 @@ export type TestApi = {
   readonly replica: MemoryReplica
   readonly clock: { nowMs: number }
   /** What rights were asked for. */
-  readonly accesses: Access[]
+  readonly accesses: RequiredAccess[]
   /** What the next requests are told when they ask for rights. */
   isAllowed: boolean
   /** Asks; the answer may come later. */
@@ -23,10 +23,10 @@ export type TestApi = {
   readonly fireTimers: () => void
 }
 
-export function createTestApi(options: Partial<HandlerOptions> = {}): TestApi {
+export function createTestApi(options: Partial<ClientApiHandlerOptions> = {}): TestApi {
   const clock = { nowMs: Date.UTC(2026, 10, 21, 5) }
   const replica = createMemoryReplica({ clock })
-  const accesses: Access[] = []
+  const accesses: RequiredAccess[] = []
   const tasks: (() => void)[] = []
   const timers = new Set<() => void>()
   const authorizer: Authorizer = {
@@ -37,7 +37,7 @@ export function createTestApi(options: Partial<HandlerOptions> = {}): TestApi {
     },
     holdRights: () => () => api.isAllowed,
   }
-  const handler = createHandler({
+  const handler = createClientApiHandler({
     replica,
     authorizer,
     members: (exchange, path, query) => exchange.respond(200, 'X-Part: members\r\n', `${path} ${query}`),

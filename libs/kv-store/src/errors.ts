@@ -11,7 +11,7 @@ export type KvStoreErrorCode =
   /** The store has reached its capacity: 64 GiB of names and values, or 2³² nodes. */
   | 'kv-store/full'
 
-/** An internal failure of the store, as opposed to a `StoreRefusal`, which is a normal answer to a client. */
+/** An internal failure of the store, as opposed to a `StoreErrorResult`, which is a normal answer to a client. */
 export class KvStoreError extends ClusterError<KvStoreErrorCode> {
   override readonly name = 'KvStoreError'
 }

@@ -6,24 +6,24 @@
  */
 
 export { clientPath } from './v2/client-path.ts'
-export type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './v2/command.ts'
+export type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './v2/command.ts'
 export { decodeCommand, encodeCommand, encodedSizeMax } from './v2/command-codec.ts'
-export { type DeadlineRule, deadlineOf } from './v2/deadline.ts'
+export { type TtlOverflowRule, ttlToDeadlineMs } from './v2/deadline.ts'
 export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } from './v2/event.ts'
 export { storeLimits } from './v2/limits.ts'
 export { createRestore, type Restore } from './v2/restore.ts'
-export { writtenVersion as snapshotVersion } from './v2/snapshot-format.ts'
+export { writtenFormatVersion as snapshotVersion } from './v2/snapshot-format.ts'
 export { createStore, createStoreFromNodes, type ImportedNode, type StoreOptions } from './v2/store.ts'
 export type {
-  AppliedAt,
+  CommandIndexAndTime,
   ListedNode,
-  ListedPart,
+  ListedValueChunk,
   Listing,
-  Outcome,
   ReadOptions,
   ReadResult,
-  SnapshotParts,
+  SnapshotChunkIterator,
   Store,
+  StoreCommandResult,
   StoreStats,
   Watcher,
   WatchOptions,

@@ -1,6 +1,13 @@
 import { seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import { createRestore, createStore, type ListedNode, type ListedPart, type Listing, type Store } from '../src/v2.ts'
+import {
+  createRestore,
+  createStore,
+  type ListedNode,
+  type ListedValueChunk,
+  type Listing,
+  type Store,
+} from '../src/v2.ts'
 
 const at = { index: 0, timeMs: 0 }
 const set = (store: Store, path: string, value: string) =>
@@ -15,8 +22,8 @@ const listing = (store: Store, path: string, options = { isRecursive: false, isS
 }
 
 /** All that a listing gives, with something done between its slices. */
-function wholeOf(of: Listing, between: (step: number) => void): readonly (ListedNode | ListedPart)[] {
-  const all: (ListedNode | ListedPart)[] = []
+function wholeOf(of: Listing, between: (step: number) => void): readonly (ListedNode | ListedValueChunk)[] {
+  const all: (ListedNode | ListedValueChunk)[] = []
   for (let step = 0; !of.isComplete; step++) {
     all.push(...of.next())
     between(step)

@@ -3,7 +3,7 @@
  * so the types prove nothing. Each property is read only once, because a getter may throw or change its value.
  */
 import { KvError } from './errors.ts'
-import { checkKey, checkPrefix, describeFound } from './key.ts'
+import { checkKey, checkPrefix, describeInvalidValue } from './key.ts'
 import type { DeleteOptions, Key, Precondition, PutOptions, Revision } from './kv.ts'
 import { isRevision } from './revision.ts'
 
@@ -49,20 +49,20 @@ function readCommon(options: DeleteOptions, known: readonly string[]): DeleteOpt
   }
   const onlyIf = orUnreadable('onlyIf', () => options.onlyIf)
   const signal = orUnreadable('signal', () => options.signal)
-  checkSignal(signal)
+  validateAbortSignal(signal)
   return { onlyIf: onlyIf === undefined ? undefined : readPrecondition(onlyIf), signal }
 }
 
 /** Validates the arguments of a watch. Throws as `parsePutOptions`. */
-export function checkWatch(prefix: Key, after: Revision, signal: AbortSignal): void {
+export function validateWatchArguments(prefix: Key, after: Revision, signal: AbortSignal): void {
   checkPrefix(prefix)
   if (!isRevision(after)) throw invalid('after', after, revisionForm)
   if (signal === undefined) throw invalid('signal', signal, 'an AbortSignal')
-  checkSignal(signal)
+  validateAbortSignal(signal)
 }
 
 /** Rejects a value that is neither an `AbortSignal` nor `undefined`. Throws as `parsePutOptions`. */
-export function checkSignal(signal: AbortSignal | undefined): void {
+export function validateAbortSignal(signal: AbortSignal | undefined): void {
   if (signal === undefined) return
   const isSignal = orUnreadable(
     'signal',
@@ -104,4 +104,4 @@ function orUnreadable<Member>(name: string, read: () => Member): Member {
 }
 
 const invalid = (name: string, found: unknown, expected: string, hint?: string): KvError =>
-  new KvError('kv/invalid-argument', `${name} is ${describeFound(found)}, expected ${expected}`, { hint })
+  new KvError('kv/invalid-argument', `${name} is ${describeInvalidValue(found)}, expected ${expected}`, { hint })

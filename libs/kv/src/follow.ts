@@ -9,7 +9,7 @@ import type { Key, Kv, KvEntry, KvEvent, Revision, WatchOptions } from './kv.ts'
 import { createMirror, type Mirror } from './mirror.ts'
 
 /** The current entries below the prefix, and the changes since the previous view. */
-export type FollowView = {
+export type PrefixView = {
   readonly kind: 'view'
   readonly revision: Revision
   /** The live map, not a copy: it changes when the caller requests the next update. */
@@ -26,7 +26,7 @@ export type FollowView = {
 }
 
 export type FollowUpdate =
-  | FollowView
+  | PrefixView
   /** The store is unreachable. Reported once for each outage; the next update is a view with `resync: true`. */
   | { readonly kind: 'unavailable'; readonly sinceMonotonicMs: number; readonly error: KvError }
 

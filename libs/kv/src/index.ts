@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 export { isKvError, KvError, type KvErrorCode } from './errors.ts'
-export { type FollowOptions, type FollowUpdate, type FollowView, follow } from './follow.ts'
+export { type FollowOptions, type FollowUpdate, follow, type PrefixView } from './follow.ts'
 export type {
   Conflict,
   DeleteOptions,
@@ -21,9 +21,17 @@ export type {
 } from './kv.ts'
 export { createMirror } from './mirror.ts'
 export { toRevision } from './revision.ts'
-export { createStoreLog, type StoreLog } from './store-log.ts'
+export { createStoreOutageLog, type StoreOutageLog } from './store-log.ts'
 
 // Helpers for packages that implement the `Kv` interface.
 
-export { checkSignal, checkWatch, parseDeleteOptions, parsePutOptions } from './arguments.ts'
-export { ancestorsOf, checkKey, checkPrefix, compareEntries, compareKeys, isBelow, toWellFormed } from './key.ts'
+export { parseDeleteOptions, parsePutOptions, validateAbortSignal, validateWatchArguments } from './arguments.ts'
+export {
+  ancestorKeys,
+  checkKey,
+  checkPrefix,
+  compareEntries,
+  compareKeys,
+  isKeyUnderPrefix,
+  toWellFormed,
+} from './key.ts'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { ancestorsOf, compareKeys, isBelow, toWellFormed } from './key.ts'
+import { ancestorKeys, compareKeys, isKeyUnderPrefix, toWellFormed } from './key.ts'
 
 describe('compareKeys', () => {
   it('is the order of UTF-8 bytes', () => {
@@ -22,12 +22,12 @@ it.each([
   ['/a', '/ab', false],
   ['/a', '/ab/c', false],
   ['/a/b', '/a', false],
-])('below %s is %s: %s', (prefix, key, below) => expect(isBelow(prefix, key)).toBe(below))
+])('below %s is %s: %s', (prefix, key, below) => expect(isKeyUnderPrefix(prefix, key)).toBe(below))
 
 it.each([
   ['/a', []],
   ['/a/b/c', ['/a', '/a/b']],
-])('the directories of %s are %j', (key, directories) => expect(ancestorsOf(key)).toEqual(directories))
+])('the directories of %s are %j', (key, directories) => expect(ancestorKeys(key)).toEqual(directories))
 
 it('well-formed text is what UTF-8 gives back', () => {
   fc.assert(

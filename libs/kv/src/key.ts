@@ -18,7 +18,7 @@ export function checkKey(key: Key): void {
 export function checkPrefix(prefix: Key): void {
   if (prefix === '/') return
   if (typeof prefix !== 'string') {
-    throw new KvError('kv/invalid-key', `the key is ${describeFound(prefix)}, expected text`, { hint: keyHint })
+    throw new KvError('kv/invalid-key', `the key is ${describeInvalidValue(prefix)}, expected text`, { hint: keyHint })
   }
   if (prefix.length > keyLengthMax) {
     throw invalidKey(
@@ -41,7 +41,7 @@ const invalidKey = (key: Key, why: string): KvError =>
 const keyHint = 'a key is an absolute path of non-empty parts, such as /fleet/job/a.service/target'
 
 /** Describes an invalid value briefly, for an error message: `5`, `"text"`, `a list`. */
-export function describeFound(found: unknown): string {
+export function describeInvalidValue(found: unknown): string {
   if (typeof found === 'string') return JSON.stringify(found.slice(0, 60))
   if (Array.isArray(found)) return 'a list'
   if (typeof found === 'object' && found !== null) return 'an object'
@@ -49,11 +49,11 @@ export function describeFound(found: unknown): string {
 }
 
 /** Whether `key` is a descendant of `prefix`. The prefix itself is not. */
-export const isBelow = (prefix: Key, key: Key): boolean =>
+export const isKeyUnderPrefix = (prefix: Key, key: Key): boolean =>
   prefix === '/' ? key !== '/' : key.length > prefix.length && key[prefix.length] === '/' && key.startsWith(prefix)
 
 /** The ancestors of a key, outermost first and without the root: `/a`, `/a/b` for `/a/b/c`. */
-export function ancestorsOf(key: Key): readonly Key[] {
+export function ancestorKeys(key: Key): readonly Key[] {
   const directories: Key[] = []
   for (let slash = key.indexOf('/', 1); slash !== -1; slash = key.indexOf('/', slash + 1)) {
     directories.push(key.slice(0, slash))

@@ -2,7 +2,7 @@
  * An in-memory copy of a prefix, built from a snapshot and later events. Pure: it reports when the caller must read
  * again.
  */
-import { isBelow } from './key.ts'
+import { isKeyUnderPrefix } from './key.ts'
 import type { Key, KvEntry, KvEvent, KvSnapshot, Revision } from './kv.ts'
 
 /** The effect of a snapshot or a batch of events on the mirror. */
@@ -107,7 +107,7 @@ function whatWasMissed(entries: ReadonlyMap<Key, KvEntry>, events: readonly KvEv
       removed.add(event.key)
     } else {
       for (const keys of [added, entries.keys()]) {
-        for (const key of keys) if (key === event.key || isBelow(event.key, key)) removed.add(key)
+        for (const key of keys) if (key === event.key || isKeyUnderPrefix(event.key, key)) removed.add(key)
       }
       for (const key of removed) added.delete(key)
     }
@@ -120,5 +120,5 @@ const entryOf = ({ key, value, revision, ttlSeconds }: KvEvent & { type: 'put' }
 
 function removedBy(event: Exclude<KvEvent, { type: 'put' }>, entries: ReadonlyMap<Key, KvEntry>): readonly Key[] {
   if (event.type === 'delete') return [event.key]
-  return [...entries.keys()].filter((key) => key === event.key || isBelow(event.key, key))
+  return [...entries.keys()].filter((key) => key === event.key || isKeyUnderPrefix(event.key, key))
 }

@@ -2,14 +2,14 @@ import { type Logger, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { KvError, type KvErrorCode } from './errors.ts'
-import { createStoreLog } from './store-log.ts'
+import { createStoreOutageLog } from './store-log.ts'
 
 function start() {
   const clock = createManualClock()
   const lines: string[] = []
   const tell = (message: string, fields?: object): void => void lines.push(`${message} ${JSON.stringify(fields)}`)
   const log: Logger = { ...silentLogger, warn: tell, info: tell }
-  return { clock, lines, store: createStoreLog(log, clock, 'units keep running') }
+  return { clock, lines, store: createStoreOutageLog(log, clock, 'units keep running') }
 }
 
 const failure = (code: KvErrorCode, hint?: string) => new KvError(code, 'it failed', { hint })

@@ -5,7 +5,7 @@
 import { type Clock, describeError, type LogFields, type Logger } from '@cluster/prelude'
 import { isKvError, type KvError } from './errors.ts'
 
-export type StoreLog = {
+export type StoreOutageLog = {
   /** Reports a failed request. Returns true for a failure of the store, which the caller then need not log. */
   readonly failed: (error: unknown, fields?: LogFields) => boolean
   /** Reports the start of an outage, from an `unavailable` update of `follow`. */
@@ -22,7 +22,7 @@ const overAfterMs = 60_000
 const gracePeriodMs = 5000
 
 /** @param meanwhile the end of the store outage warning, which says what still works: `units keep running` */
-export function createStoreLog(log: Logger, clock: Clock, meanwhile: string): StoreLog {
+export function createStoreOutageLog(log: Logger, clock: Clock, meanwhile: string): StoreOutageLog {
   const metMs = new Map<string, number>()
   let awaySinceMs: number | undefined
   let backMs = Number.NEGATIVE_INFINITY

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Clock } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { BatchProcess } from './batch-process.ts'
+import { IpBatchProcess } from './batch-process.ts'
 
 /** Says what `ip -force -batch -` says: nothing, a complaint with the number of the line, or its last words. */
 const program = `#!/bin/sh
@@ -32,7 +32,7 @@ describe('a program in batch mode', () => {
   afterAll(() => rm(folder, { recursive: true }))
 
   /** Time passes only when the test says so. */
-  const open = (): { readonly batch: BatchProcess; readonly pass: () => void } => {
+  const open = (): { readonly batch: IpBatchProcess; readonly pass: () => void } => {
     const sleeping: (() => void)[] = []
     const clock: Clock = {
       nowMs: () => 0,
@@ -44,7 +44,7 @@ describe('a program in batch mode', () => {
         }),
     }
     return {
-      batch: new BatchProcess(['sh', path], { clock }),
+      batch: new IpBatchProcess(['sh', path], { clock }),
       pass: () => {
         for (const wake of sleeping.splice(0)) wake()
       },

@@ -7,10 +7,10 @@
  */
 
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import { programMissing } from './errors.ts'
+import { programMissingError } from './errors.ts'
 import {
   isExecFailure,
-  type ProgramHost,
+  type ProgramExecOptions,
   spawnError,
   startProgram,
   timeoutError,
@@ -18,7 +18,7 @@ import {
 } from './run-program.ts'
 
 /** The result of sending one list of commands to `ip -batch` or `bridge -batch`. */
-export type BatchOutcome = {
+export type IpBatchResult = {
   /** `died`: the program exited during the run, as `ip` does when it cannot change a neighbour. */
   readonly kind: 'done' | 'died'
   /** Error messages, by index of the line that failed. */
@@ -35,21 +35,21 @@ type Run = {
   readonly markerLine: number
   readonly errors: Map<number, string>
 
-  readonly resolve: (outcome: BatchOutcome) => void
+  readonly resolve: (outcome: IpBatchResult) => void
   readonly reject: (error: unknown) => void
 }
 
 /** A long-lived `ip -batch` or `bridge -batch` process. The caller must await each `run` before it starts the next. */
-export class BatchProcess implements AsyncDisposable {
+export class IpBatchProcess implements AsyncDisposable {
   readonly #words: readonly string[]
-  readonly #host: ProgramHost
+  readonly #host: ProgramExecOptions
   #child: ChildProcessWithoutNullStreams | undefined
   #line = 0
   #errorText = ''
   #run: Run | undefined
 
   /** @param words the program and its options, without the batch options: `['ip', '-N', '-json']` */
-  constructor(words: readonly string[], host: ProgramHost) {
+  constructor(words: readonly string[], host: ProgramExecOptions) {
     this.#words = words
     this.#host = host
   }
@@ -59,7 +59,7 @@ export class BatchProcess implements AsyncDisposable {
    *
    * @throws LinuxNetError `linux-net/program-missing`, `linux-net/timeout`
    */
-  async run(lines: readonly string[]): Promise<BatchOutcome> {
+  async run(lines: readonly string[]): Promise<IpBatchResult> {
     const child = this.#start()
     const ended = new AbortController()
     const timeoutMs = (this.#host.timeoutMs ?? timeoutMsDefault) + lines.length
@@ -69,7 +69,7 @@ export class BatchProcess implements AsyncDisposable {
       this.stop()
     })
     try {
-      return await new Promise<BatchOutcome>((resolve, reject) => {
+      return await new Promise<IpBatchResult>((resolve, reject) => {
         const firstLine = this.#line + 1
         this.#line += lines.length + 1
         this.#run = { firstLine, markerLine: this.#line, errors: new Map(), resolve, reject }
@@ -152,7 +152,7 @@ export class BatchProcess implements AsyncDisposable {
     const [run, stderrTail] = [this.#run, this.#errorText.trim()]
     this.#forget()
     if (run === undefined) return
-    if (isExecFailure(stderrTail)) run.reject(programMissing(this.#words[0] ?? ''))
+    if (isExecFailure(stderrTail)) run.reject(programMissingError(this.#words[0] ?? ''))
     else run.resolve({ kind: 'died', errors: run.errors, stderrTail })
   }
 

@@ -1,15 +1,15 @@
 /** Applies commands in order through the `ip` and `bridge` batch processes, and maps each failure to its command. */
 
-import { BatchProcess } from './batch-process.ts'
-import { commandFailureOf } from './errors.ts'
-import type { ProgramHost } from './run-program.ts'
-import { batchLine, deviceOf, type NetworkCommand, programOf } from './state/command.ts'
-import type { Failure } from './state/kernel.ts'
+import { IpBatchProcess } from './batch-process.ts'
+import { parseCommandFailure } from './errors.ts'
+import type { ProgramExecOptions } from './run-program.ts'
+import { commandDeviceName, iprouteProgramFor, type NetworkCommand, renderIpBatchLine } from './state/command.ts'
+import type { CommandFailure } from './state/kernel.ts'
 import type { Link } from './state/network-state.ts'
 
 /** Runs commands through one `ip -batch` and one `bridge -batch` process. Only one `apply` may run at a time. */
-export class BatchRunner implements AsyncDisposable {
-  readonly #programs: Readonly<Record<'ip' | 'bridge', BatchProcess>>
+export class IpBatchRunner implements AsyncDisposable {
+  readonly #programs: Readonly<Record<'ip' | 'bridge', IpBatchProcess>>
   /**
    * The device names used since `ip -batch` and `bridge -batch` started. Both cache the interface index of each name.
    */
@@ -17,8 +17,8 @@ export class BatchRunner implements AsyncDisposable {
   /** `ifN` names for devices whose real name cannot appear in a batch. */
   #numbered: ReadonlyMap<string, string> = new Map()
 
-  constructor(host: ProgramHost) {
-    this.#programs = { ip: new BatchProcess(['ip'], host), bridge: new BatchProcess(['bridge'], host) }
+  constructor(host: ProgramExecOptions) {
+    this.#programs = { ip: new IpBatchProcess(['ip'], host), bridge: new IpBatchProcess(['bridge'], host) }
   }
 
   /** Starts `ip`, which every change needs, without waiting for any output. */
@@ -46,7 +46,7 @@ export class BatchRunner implements AsyncDisposable {
   }
 
   #lineOf(command: NetworkCommand): string {
-    const line = batchLine(command)
+    const line = renderIpBatchLine(command)
     if (!line.includes('#')) return line
     return line.replace(/[^ ]+/g, (word) => this.#numbered.get(word) ?? word)
   }
@@ -69,11 +69,11 @@ export class BatchRunner implements AsyncDisposable {
    * Runs the commands in order.
    * @returns the commands that failed; a command whose device could not be created is skipped
    */
-  async apply(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
-    const failures: Failure[] = []
+  async apply(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
+    const failures: CommandFailure[] = []
     const lost = new Set<string>()
     for (const runs of stepsOf(commands)) {
-      const isLost = (command: NetworkCommand): boolean => lost.has(deviceOf(command) ?? '')
+      const isLost = (command: NetworkCommand): boolean => lost.has(commandDeviceName(command) ?? '')
       const tried = lost.size === 0 ? runs : runs.map((run) => run.filter((command) => !isLost(command)))
       for (const command of lost.size === 0 ? [] : runs.flat().filter(isLost)) {
         failures.push({ command, reason: 'skipped', text: 'its device could not be made' })
@@ -87,31 +87,31 @@ export class BatchRunner implements AsyncDisposable {
     return failures
   }
 
-  async #run(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
+  async #run(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
     const failures = await this.#runOnce(commands)
     const again = failures.filter(({ reason }) => reason === 'no-device').map(({ command }) => command)
     if (again.length === 0) return failures
     // The cached index may be stale because another program recreated the device, so restart and retry.
     const [first] = commands
-    if (first !== undefined) this.#programs[programOf(first)].stop()
+    if (first !== undefined) this.#programs[iprouteProgramFor(first)].stop()
     return [...failures.filter(({ reason }) => reason !== 'no-device'), ...(await this.#runOnce(again))]
   }
 
-  async #runOnce(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
+  async #runOnce(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
     const [first] = commands
     if (first === undefined) return []
     for (const command of commands) this.#noteNames(command)
-    const outcome = await this.#programs[programOf(first)].run(commands.map((command) => this.#lineOf(command)))
+    const outcome = await this.#programs[iprouteProgramFor(first)].run(commands.map((command) => this.#lineOf(command)))
     if (outcome.kind === 'died') return this.#runOneByOne(commands)
     return [...outcome.errors].flatMap(([index, errorText]) => {
       const command = commands[index]
-      return (command && commandFailureOf(command, errorText)) ?? []
+      return (command && parseCommandFailure(command, errorText)) ?? []
     })
   }
 
   #noteNames(command: NetworkCommand): void {
     const underlay = command.kind === 'add-link' ? command.link.vxlan?.underlay : undefined
-    for (const name of [deviceOf(command), underlay]) if (name !== undefined) this.#named.add(name)
+    for (const name of [commandDeviceName(command), underlay]) if (name !== undefined) this.#named.add(name)
   }
 
   /**
@@ -119,22 +119,22 @@ export class BatchRunner implements AsyncDisposable {
    * again, each followed by a marker that fails, and the first one without its marker is the cause. Repeating is safe:
    * only `add-link` is not idempotent, and it runs in a batch of its own.
    */
-  async #runOneByOne(commands: readonly NetworkCommand[]): Promise<readonly Failure[]> {
-    const failures: Failure[] = []
+  async #runOneByOne(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
+    const failures: CommandFailure[] = []
     let rest = commands
     for (let [first] = rest; first !== undefined; [first] = rest) {
       const lines = rest.flatMap((command) => [this.#lineOf(command), 'done'])
-      const outcome = await this.#programs[programOf(first)].run(lines)
+      const outcome = await this.#programs[iprouteProgramFor(first)].run(lines)
       const doneCount = outcome.kind === 'done' ? rest.length : countMarks(outcome.errors, rest.length)
       for (const [at, command] of rest.slice(0, doneCount).entries()) {
         const errorText = outcome.errors.get(2 * at)
-        const failure = errorText === undefined ? undefined : commandFailureOf(command, errorText)
+        const failure = errorText === undefined ? undefined : parseCommandFailure(command, errorText)
         if (failure !== undefined) failures.push(failure)
       }
       const culprit = rest[doneCount]
       rest = rest.slice(doneCount + 1)
       if (outcome.kind === 'done' || culprit === undefined) break
-      const failure = commandFailureOf(culprit, outcome.stderrTail)
+      const failure = parseCommandFailure(culprit, outcome.stderrTail)
       if (failure === undefined) continue
       failures.push(failure)
       // Fail all commands with the same cause at once, instead of restarting the process for each.
@@ -146,9 +146,13 @@ export class BatchRunner implements AsyncDisposable {
   }
 }
 
-function sharesFate(command: NetworkCommand, { reason, command: failed }: Failure): boolean {
+function sharesFate(command: NetworkCommand, { reason, command: failed }: CommandFailure): boolean {
   if (reason === 'no-permission') return true
-  return reason === 'no-device' && !command.kind.startsWith('delete-') && deviceOf(command) === deviceOf(failed)
+  return (
+    reason === 'no-device' &&
+    !command.kind.startsWith('delete-') &&
+    commandDeviceName(command) === commandDeviceName(failed)
+  )
 }
 
 /**
@@ -197,7 +201,7 @@ function runsOf(commands: readonly NetworkCommand[]): readonly Run[] {
   for (const command of commands) {
     const together =
       before !== undefined &&
-      programOf(before) === programOf(command) &&
+      iprouteProgramFor(before) === iprouteProgramFor(command) &&
       makesOrDeletesDevice(before) === makesOrDeletesDevice(command)
     if (together) runs.at(-1)?.push(command)
     else runs.push([command])

@@ -1,7 +1,7 @@
 /** The errors of this library, and the mapping from the messages of `ip` and `bridge` to failure reasons. */
 import { ClusterError } from '@cluster/prelude'
 import type { NetworkCommand } from './state/command.ts'
-import type { Failure, FailureReason } from './state/kernel.ts'
+import type { CommandFailure, CommandFailureReason } from './state/kernel.ts'
 
 /** Codes of {@link LinuxNetError}. */
 export type LinuxNetErrorCode =
@@ -37,7 +37,7 @@ export class LinuxNetError extends ClusterError<LinuxNetErrorCode> {
 const packages: Readonly<Record<string, string>> = { ip: 'iproute2', bridge: 'iproute2', nft: 'nftables' }
 
 /** The error for a program that is not there. */
-export function programMissing(program: string, cause?: unknown): LinuxNetError {
+export function programMissingError(program: string, cause?: unknown): LinuxNetError {
   return new LinuxNetError('linux-net/program-missing', `the program ${program} is not there`, {
     hint: `install the package ${packages[program] ?? program}`,
     cause,
@@ -48,7 +48,7 @@ export function programMissing(program: string, cause?: unknown): LinuxNetError 
 export const permissionHint = 'run it as root, or with the capability CAP_NET_ADMIN'
 
 /** Maps error messages to reasons; the first match wins. */
-const wordings: readonly (readonly [RegExp, FailureReason])[] = [
+const wordings: readonly (readonly [RegExp, CommandFailureReason])[] = [
   [/operation not permitted|permission denied/i, 'no-permission'],
   [/cannot find device|no such device|device not found|does not exist/i, 'no-device'],
   [/unknown device type|operation not supported|protocol not supported/i, 'unsupported'],
@@ -60,8 +60,8 @@ const wordings: readonly (readonly [RegExp, FailureReason])[] = [
 const absent =
   /no such process|no such file or directory|cannot assign requested address|address not found|device not found|no such device|cannot find device/i
 
-/** Converts a program's error message to a `Failure`; `undefined` for a delete whose object is already gone. */
-export function commandFailureOf(command: NetworkCommand, errorText: string): Failure | undefined {
+/** Converts a program's error message to a `CommandFailure`; `undefined` for a delete whose object is already gone. */
+export function parseCommandFailure(command: NetworkCommand, errorText: string): CommandFailure | undefined {
   if (command.kind.startsWith('delete-') && absent.test(errorText)) return undefined
   const text = errorText.trim()
   const reason = wordings.find(([words]) => words.test(text))?.[1] ?? 'other'
@@ -69,7 +69,7 @@ export function commandFailureOf(command: NetworkCommand, errorText: string): Fa
   return { command, reason, text: text === '' ? 'no reason given' : text, ...(hint === undefined ? {} : { hint }) }
 }
 
-function hintOf(command: NetworkCommand, reason: FailureReason): string | undefined {
+function hintOf(command: NetworkCommand, reason: CommandFailureReason): string | undefined {
   if (reason === 'no-permission') return permissionHint
   if (reason === 'unreachable' && command.kind === 'replace-route') {
     return `${command.route.gateway ?? 'the gateway'} must be on a link of this machine: host-gw and DirectRouting need machines on one link`

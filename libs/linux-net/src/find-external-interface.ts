@@ -3,12 +3,12 @@
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
 import { lookUpRoute, observeNetwork } from './observe.ts'
-import type { ProgramHost } from './run-program.ts'
+import type { ProgramExecOptions } from './run-program.ts'
 import { chooseExternalInterface, type ExternalInterface, type InterfaceOptions } from './state/external-interface.ts'
 import type { RouteLookup } from './state/kernel.ts'
 
 /** The criteria for the interface, and how long to wait for it. */
-export type FindInterfaceOptions = ProgramHost &
+export type FindInterfaceOptions = ProgramExecOptions &
   InterfaceOptions & {
     /** How long to retry, because the default route may appear late during boot. Default 0: one attempt. */
     readonly waitMs?: number

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Clock } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { SystemFilter } from './kernel-filter.ts'
+import { HostPacketFilter } from './kernel-filter.ts'
 
 const clock: Clock = {
   nowMs: () => 0,
@@ -27,7 +27,7 @@ describe('which packet filter', () => {
     const path = join(folder, `host-${Math.abs(hash(nft + iptables))}`)
     await writeFile(path, `case $1 in\nnft) ${nft} ;;\niptables*) ${iptables} ;;\nesac\n`)
     await chmod(path, 0o755)
-    return new SystemFilter({ prefix: ['sh', path], clock })
+    return new HostPacketFilter({ prefix: ['sh', path], clock })
   }
 
   it.each([

@@ -1,38 +1,38 @@
 /**
- * Implements `KernelFilter`: detects nftables or iptables, reads the overlay's rules, and corrects them in one
+ * Implements `KernelPacketFilter`: detects nftables or iptables, reads the overlay's rules, and corrects them in one
  * transaction.
  */
 
 import { isClusterError } from '@cluster/prelude'
 import { LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
-import { type ProgramHost, type RunOptions, runProgram } from './run-program.ts'
+import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
 import {
-  type FilterMode,
-  filterNames,
-  filterPlan,
-  iptablesLinesOf,
-  type ObservedFilter,
-  type OverlayFilter,
+  extractOwnIptablesRules,
+  type FirewallBackend,
+  firewallTableAndChainNames,
+  type ObservedFirewallRules,
+  type OverlayFirewallConfig,
+  planFirewallChanges,
   usesIptables,
 } from './state/filter.ts'
-import type { KernelFilter } from './state/kernel.ts'
+import type { KernelPacketFilter } from './state/kernel.ts'
 
 /** The packet filter of this machine. */
-export class SystemFilter implements KernelFilter {
-  readonly #host: ProgramHost
-  #mode: FilterMode | undefined
-  #detection: Promise<FilterMode> | undefined
+export class HostPacketFilter implements KernelPacketFilter {
+  readonly #host: ProgramExecOptions
+  #mode: FirewallBackend | undefined
+  #detection: Promise<FirewallBackend> | undefined
   /** Networks whose leftover rules in the unused firewall backend (nftables or iptables) have already been removed. */
   readonly #tidied = new Set<string>()
   /** nft's listing of each script that was loaded. Some versions print rules differently from how they were written. */
   readonly #printed = new Map<string, readonly string[]>()
 
-  constructor(host: ProgramHost & { readonly filterMode?: FilterMode }) {
+  constructor(host: ProgramExecOptions & { readonly filterMode?: FirewallBackend }) {
     this.#host = host
     this.#mode = host.filterMode
   }
 
-  async mode(signal?: AbortSignal): Promise<FilterMode> {
+  async mode(signal?: AbortSignal): Promise<FirewallBackend> {
     if (this.#mode !== undefined) return this.#mode
     this.#detection ??= this.#detect(signal).finally(() => {
       this.#detection = undefined
@@ -41,19 +41,19 @@ export class SystemFilter implements KernelFilter {
     return this.#mode
   }
 
-  async observe(network: string, signal?: AbortSignal): Promise<ObservedFilter> {
+  async observe(network: string, signal?: AbortSignal): Promise<ObservedFirewallRules> {
     const mode = await this.mode(signal)
     return { mode, lines: await this.#lines(mode, network, signal) }
   }
 
-  async sync(filter: OverlayFilter, signal?: AbortSignal): Promise<readonly string[]> {
+  async sync(filter: OverlayFirewallConfig, signal?: AbortSignal): Promise<readonly string[]> {
     const mode = await this.mode(signal)
     if (!this.#tidied.has(filter.network)) {
       await this.#removeFrom(mode === 'nft' ? 'iptables' : 'nft', filter.network, signal)
       this.#tidied.add(filter.network)
     }
     const observed = await this.observe(filter.network, signal)
-    const { differences, script } = filterPlan(filter, observed)
+    const { differences, script } = planFirewallChanges(filter, observed)
     if (differences.length === 0 || this.#printed.get(script)?.join('\n') === observed.lines.join('\n')) return []
     await this.#load(mode, filter.network, script, signal)
     if (mode === 'nft') this.#printed.set(script, await this.#lines(mode, filter.network, signal))
@@ -65,14 +65,14 @@ export class SystemFilter implements KernelFilter {
     await this.#removeFrom('iptables', network, signal)
   }
 
-  async #removeFrom(mode: FilterMode, network: string, signal: AbortSignal | undefined): Promise<void> {
+  async #removeFrom(mode: FirewallBackend, network: string, signal: AbortSignal | undefined): Promise<void> {
     const lines = await unless(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
     if (lines === undefined || lines.length === 0) return
     const nothing = { network, subnet: network, masquerade: false, forward: false }
-    await this.#load(mode, network, filterPlan(nothing, { mode, lines }).script, signal)
+    await this.#load(mode, network, planFirewallChanges(nothing, { mode, lines }).script, signal)
   }
 
-  async #detect(signal: AbortSignal | undefined): Promise<FilterMode> {
+  async #detect(signal: AbortSignal | undefined): Promise<FirewallBackend> {
     const saved = await unless(unusable, this.#save('ip', signal))
     if (saved !== undefined && usesIptables(saved)) return 'iptables'
     if ((await unless(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
@@ -82,9 +82,9 @@ export class SystemFilter implements KernelFilter {
     })
   }
 
-  async #lines(mode: FilterMode, network: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
-    const { family, table } = filterNames(network)
-    if (mode === 'iptables') return iptablesLinesOf(await this.#save(family, signal), network)
+  async #lines(mode: FirewallBackend, network: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
+    const { family, table } = firewallTableAndChainNames(network)
+    if (mode === 'iptables') return extractOwnIptablesRules(await this.#save(family, signal), network)
     const { status, stdout, stderr } = await runProgram(['nft', 'list', 'table', family, table], this.#host, { signal })
     if (status !== 0 && /no such file or directory/i.test(stderr)) return []
     if (status !== 0) throw filterError('nft list table', stderr)
@@ -96,8 +96,8 @@ export class SystemFilter implements KernelFilter {
     return this.#run([`${family}tables-save`], { signal })
   }
 
-  async #load(mode: FilterMode, network: string, script: string, signal: AbortSignal | undefined): Promise<void> {
-    const { family } = filterNames(network)
+  async #load(mode: FirewallBackend, network: string, script: string, signal: AbortSignal | undefined): Promise<void> {
+    const { family } = firewallTableAndChainNames(network)
     const words = mode === 'nft' ? ['nft', '-f', '-'] : [`${family}tables-restore`, '--noflush', '--wait', '5']
     await this.#run(words, { input: script, signal })
   }

@@ -1,5 +1,5 @@
 /** Parses the relevant fields of a line of `ip -N -o monitor link address route neigh`. */
-import { protocolName } from './parse-ip.ts'
+import { routeProtocolName } from './parse-ip.ts'
 import { normaliseDestination } from './state/prefix.ts'
 
 /** A link, address, route or neighbour that `ip monitor` reports as added, changed or deleted. */
@@ -58,7 +58,7 @@ export function parseMonitorLine(line: string): MonitorEvent | undefined {
   const via = after('via')
   const [gateway, device] = [via === 'inet6' || via === 'inet' ? after(via) : via, after('dev')]
   const destination = normaliseDestination(first, familyOf(text))
-  return { kind: 'route', gone, destination, gateway, device, protocol: protocolName(after('proto') ?? 'boot') }
+  return { kind: 'route', gone, destination, gateway, device, protocol: routeProtocolName(after('proto') ?? 'boot') }
 }
 
 const isDestination = (word: string): boolean => /^(default|[0-9a-f:.]+(\/\d+)?)$/.test(word)

@@ -1,10 +1,10 @@
 /** A long-lived `ip monitor`: one line for each change of the machine's network. Starts again when it ends. */
 
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import { type ProgramHost, spawnError, startProgram } from './run-program.ts'
+import { type ProgramExecOptions, spawnError, startProgram } from './run-program.ts'
 
 /** Receives the monitor's lines, and is told when some may have been lost. */
-export type MonitorListener = {
+export type IpMonitorListener = {
   readonly onLine: (line: string) => void
   /** Events may have been missed: the monitor started or restarted, or the netlink buffer overflowed. */
   readonly onGap: (why: string) => void
@@ -16,7 +16,7 @@ export type MonitorListener = {
 const restartMs = 1000
 
 /** Starts the monitor; it runs until it is disposed of. */
-export function startMonitor(host: ProgramHost, listener: MonitorListener): AsyncDisposable {
+export function startIpMonitor(host: ProgramExecOptions, listener: IpMonitorListener): AsyncDisposable {
   const stopped = new AbortController()
   let child: ChildProcessWithoutNullStreams | undefined
 

@@ -2,20 +2,20 @@
 
 import type { MonitorEvent } from './monitor-line.ts'
 import type { NetworkCommand } from './state/command.ts'
-import { ModelNetwork } from './state/model-network.ts'
+import { SimulatedNetworkStack } from './state/model-network.ts'
 import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
-import { isInsideAny, type Prefix, parsePrefixes } from './state/prefix.ts'
+import { isInsideAnyPrefix, type Prefix, parsePrefixes } from './state/prefix.ts'
 
 /** Caches the kernel's network state, and decides whether an `ip monitor` event is a change by another program. */
 export class NetworkStateCache {
-  readonly #model: ModelNetwork
+  readonly #model: SimulatedNetworkStack
   readonly #networks: readonly Prefix[]
   readonly #ours: ReadonlySet<string>
   readonly #underlay: string | undefined
 
   constructor(state: NetworkState, { networks, devices, underlay }: Ownership) {
-    this.#model = new ModelNetwork(state)
+    this.#model = new SimulatedNetworkStack(state)
     this.#networks = parsePrefixes(networks)
     this.#ours = new Set(devices.map(({ name }) => name))
     this.#underlay = underlay
@@ -39,10 +39,10 @@ export class NetworkStateCache {
     if (event.kind === 'neighbour' || event.kind === 'forwarding') return isOnOurs
     if (event.kind === 'route') {
       // The kernel adds and removes routes such as fe80::/64 with each device, so its own routes are ignored.
-      return isInsideAny(this.#networks, event.destination) || (isOnOurs && event.protocol !== 'kernel')
+      return isInsideAnyPrefix(this.#networks, event.destination) || (isOnOurs && event.protocol !== 'kernel')
     }
     if (isOnOurs || event.device === this.#underlay) return true
-    return event.kind === 'address' && isInsideAny(this.#networks, event.address)
+    return event.kind === 'address' && isInsideAnyPrefix(this.#networks, event.address)
   }
 
   /** Whether an `ip monitor` event differs from the cached state. An event caused by our own command does not. */

@@ -1,8 +1,8 @@
 /** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
 
 import { LinuxNetError, permissionHint } from './errors.ts'
-import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
-import { type ProgramHost, type RunOptions, runProgram } from './run-program.ts'
+import { parseAddressShow, parseFdbShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
+import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
 import { isAddress } from './state/prefix.ts'
@@ -22,7 +22,7 @@ export type ObserveOptions = {
  *   `linux-net/timeout`
  */
 export async function observeNetwork(
-  host: ProgramHost,
+  host: ProgramExecOptions,
   { ipv6 = false, forwarding = true, signal }: ObserveOptions = {},
 ): Promise<NetworkState> {
   const [general, entries, routes6] = await Promise.all([
@@ -38,18 +38,18 @@ export async function observeNetwork(
     ...parseAddressShow(addresses),
     routes: [...parseRouteShow(routes, 4), ...parseRouteShow(routes6, 6)],
     neighbours: parseNeighbourShow(neighbours),
-    forwarding: parseForwardingShow(entries),
+    forwarding: parseFdbShow(entries),
   }
 }
 
 /** The result of `ip route get`; `undefined` if there is no route, or the text is not an address. */
-export async function lookUpRoute(host: ProgramHost, address: string): Promise<RouteLookup | undefined> {
+export async function lookUpRoute(host: ProgramExecOptions, address: string): Promise<RouteLookup | undefined> {
   if (!isAddress(address)) return undefined
   const { status, stdout } = await runProgram(['ip', '-N', '-json', 'route', 'get', address], host)
   return status === 0 ? parseRouteGet(stdout) : undefined
 }
 
-async function look(words: readonly string[], host: ProgramHost, options: RunOptions): Promise<string> {
+async function look(words: readonly string[], host: ProgramExecOptions, options: RunOptions): Promise<string> {
   const { status, stdout, stderr } = await runProgram(words, host, options)
   if (status === 0) return stdout
   const denied = /operation not permitted|permission denied/i.test(stderr)

@@ -1,25 +1,25 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
 
-import { BatchRunner } from './batches.ts'
-import { SystemFilter } from './kernel-filter.ts'
-import { startMonitor } from './monitor.ts'
+import { IpBatchRunner } from './batches.ts'
+import { HostPacketFilter } from './kernel-filter.ts'
+import { startIpMonitor } from './monitor.ts'
 import { parseMonitorLine } from './monitor-line.ts'
 import { NetworkStateCache } from './network-state-cache.ts'
 import { observeNetwork } from './observe.ts'
-import type { ProgramHost } from './run-program.ts'
+import type { ProgramExecOptions } from './run-program.ts'
 import type { NetworkCommand } from './state/command.ts'
-import { planRemoval } from './state/diff.ts'
-import type { FilterMode } from './state/filter.ts'
-import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './state/kernel.ts'
+import { planOwnedObjectRemoval } from './state/diff.ts'
+import type { FirewallBackend } from './state/filter.ts'
+import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
 import type { Ownership } from './state/ownership.ts'
-import { PendingChange } from './state/pending-change.ts'
-import { watchDrops } from './watch-drops.ts'
+import { KernelChangeCoalescer } from './state/pending-change.ts'
+import { samplePacketDrops } from './watch-drops.ts'
 
 /** The options of `openKernel`. */
-export type KernelOptions = ProgramHost & {
+export type KernelOptions = ProgramExecOptions & {
   /** Where filter rules go; absent: iptables where the host uses it, else nft, else iptables. */
-  readonly filterMode?: FilterMode
+  readonly filterMode?: FirewallBackend
 }
 
 /** The maximum number of monitor lines buffered during an `apply` or `observe`. */
@@ -31,7 +31,7 @@ const linesMax = 50_000
  * @throws LinuxNetError `linux-net/program-missing`
  */
 export async function openKernel(options: KernelOptions): Promise<Kernel> {
-  const batches = new BatchRunner(options)
+  const batches = new IpBatchRunner(options)
   try {
     await batches.start()
   } catch (error) {
@@ -42,10 +42,10 @@ export async function openKernel(options: KernelOptions): Promise<Kernel> {
 }
 
 class SystemKernel implements Kernel {
-  readonly filter: KernelFilter
-  readonly #host: ProgramHost
-  readonly #batches: BatchRunner
-  readonly #listeners = new Set<PendingChange>()
+  readonly filter: KernelPacketFilter
+  readonly #host: ProgramExecOptions
+  readonly #batches: IpBatchRunner
+  readonly #listeners = new Set<KernelChangeCoalescer>()
   /** The tail of the queue that serialises `observe` and `apply`. */
   #turn: Promise<unknown> = Promise.resolve()
   #busy = false
@@ -57,11 +57,11 @@ class SystemKernel implements Kernel {
   #monitor: AsyncDisposable | undefined
   #monitorError: { readonly error: unknown } | undefined
 
-  constructor(options: KernelOptions, batches: BatchRunner) {
+  constructor(options: KernelOptions, batches: IpBatchRunner) {
     this.#host = options
     this.#batches = batches
 
-    this.filter = new SystemFilter(options)
+    this.filter = new HostPacketFilter(options)
   }
 
   observe(ownership: Ownership, signal?: AbortSignal): Promise<NetworkState> {
@@ -85,7 +85,7 @@ class SystemKernel implements Kernel {
     return this.#known?.state()
   }
 
-  apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly Failure[]> {
+  apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly CommandFailure[]> {
     return this.#alone(async () => {
       signal?.throwIfAborted()
       if (commands.length === 0) return []
@@ -112,7 +112,7 @@ class SystemKernel implements Kernel {
   async *changes(signal: AbortSignal): AsyncGenerator<KernelChange, void, undefined> {
     // A caller that watches for changes will soon apply some, so start the batch processes now.
     this.#batches.warm()
-    this.#monitor ??= startMonitor(this.#host, {
+    this.#monitor ??= startIpMonitor(this.#host, {
       onLine: (line) => this.#onLine(line),
       onGap: (why) => this.#tell({ kind: 'unknown', text: why }),
       onError: (error) => {
@@ -120,7 +120,7 @@ class SystemKernel implements Kernel {
         this.#tell({ kind: 'unknown', text: 'the watch on the kernel has failed' })
       },
     })
-    const mine = new PendingChange()
+    const mine = new KernelChangeCoalescer()
     this.#listeners.add(mine)
     try {
       for await (const change of mine.until(signal)) {
@@ -133,11 +133,11 @@ class SystemKernel implements Kernel {
   }
 
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined> {
-    return watchDrops(this.#host, signal)
+    return samplePacketDrops(this.#host, signal)
   }
 
-  async removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly Failure[]> {
-    const { commands } = planRemoval(await this.observe(ownership, signal), ownership)
+  async removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly CommandFailure[]> {
+    const { commands } = planOwnedObjectRemoval(await this.observe(ownership, signal), ownership)
     const failures = await this.apply(commands, signal)
     for (const network of ownership.networks) await this.filter.remove(network, signal)
     return failures

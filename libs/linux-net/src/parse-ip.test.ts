@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseAddressShow, parseForwardingShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
+import { parseAddressShow, parseFdbShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
 
 // Recorded with iproute2 6.1.0 on Linux 6.18, members that are not looked at left out of the first.
 const addressShow = `[{"ifindex":1,"ifname":"lo","flags":["LOOPBACK","UP","LOWER_UP"],"mtu":65536,"link_type":"loopback","address":"00:00:00:00:00:00","addr_info":[{"family":"inet","local":"127.0.0.1","prefixlen":8,"scope":"254","label":"lo"}]},{"ifindex":3,"link":"e1","ifname":"e0","flags":["NO-CARRIER","BROADCAST","MULTICAST","UP","M-DOWN"],"mtu":1500,"link_type":"ether","address":"4a:c4:d2:4a:2b:f9","linkinfo":{"info_kind":"veth"},"addr_info":[{"family":"inet","local":"10.78.0.2","prefixlen":24,"scope":"0","label":"e0"}]},{"ifindex":4,"ifname":"flannel.1","flags":["BROADCAST","MULTICAST","UP","LOWER_UP"],"mtu":1450,"master":"br0","link_type":"ether","address":"02:96:0c:a9:cb:34","linkinfo":{"info_kind":"vxlan","info_data":{"id":1,"local":"10.78.0.2","link":"e0","port_range":{"low":0,"high":0},"port":8472,"learning":false,"ttl":0,"df":"unset","ageing":300,"udp_csum":true,"gbp":true}},"ifalias":"x y","addr_info":[{"family":"inet","local":"10.5.1.0","prefixlen":32,"scope":"0"},{"family":"inet6","local":"fe80::96:cff:fea9:cb34","prefixlen":64,"scope":"253"}]}]`
@@ -57,7 +57,7 @@ describe('the output of iproute2', () => {
   it('forwarding entries with a remote', () => {
     const text =
       '[{"mac":"33:33:00:00:00:01","ifname":"e0","flags":["self"],"state":"permanent"},{"mac":"02:00:00:00:00:01","ifname":"flannel.1","dst":"10.78.0.3","flags":["self"],"state":"permanent"}]'
-    expect(parseForwardingShow(text)).toEqual([{ device: 'flannel.1', mac: '02:00:00:00:00:01', remote: '10.78.0.3' }])
+    expect(parseFdbShow(text)).toEqual([{ device: 'flannel.1', mac: '02:00:00:00:00:01', remote: '10.78.0.3' }])
   })
   it('the route to an address', () => {
     const text =

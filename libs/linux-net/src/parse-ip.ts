@@ -64,7 +64,7 @@ export const parseRouteShow = (output: string, family: 4 | 6): readonly Route[] 
     device: row.dev,
     ...(row.flags.includes('onlink') ? { onlink: true } : {}),
     source: row.prefsrc,
-    protocol: protocolName(row.protocol ?? 'boot'),
+    protocol: routeProtocolName(row.protocol ?? 'boot'),
     metric: row.metric,
     scope: scopeOf(row.scope),
     type: type === undefined || type === 'unicast' || type === '1' ? undefined : (types[type] ?? type),
@@ -77,7 +77,7 @@ export const parseNeighbourShow = (output: string): readonly Neighbour[] =>
   )
 
 /** Entries with a remote, from `bridge -json fdb show`: those of vxlan devices. */
-export const parseForwardingShow = (output: string): readonly ForwardingEntry[] =>
+export const parseFdbShow = (output: string): readonly ForwardingEntry[] =>
   parseRows('bridge fdb show', forwardingSchema, output).flatMap(({ ifname: device, mac, dst: remote }) =>
     device === undefined || mac === undefined || remote === undefined ? [] : [{ device, mac, remote }],
   )
@@ -134,7 +134,7 @@ const types: Readonly<Record<string, string>> = {
 }
 
 /** Maps a route protocol number to its name, such as 2 to `kernel`. A number without a name is returned unchanged. */
-export const protocolName = (text: string): string => protocols[text] ?? text
+export const routeProtocolName = (text: string): string => protocols[text] ?? text
 
 const scopeOf = (scope = 'global'): string | undefined =>
   scope === 'global' || scope === '0' ? undefined : (scopes[scope] ?? scope)

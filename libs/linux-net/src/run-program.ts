@@ -1,10 +1,10 @@
 /** Runs a short-lived program with input, captured output and a timeout. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import type { Clock } from '@cluster/prelude'
-import { LinuxNetError, programMissing } from './errors.ts'
+import { LinuxNetError, programMissingError } from './errors.ts'
 
 /** The settings for running `ip`, `bridge`, `nft` and the other programs on this host. */
-export type ProgramHost = {
+export type ProgramExecOptions = {
   /** A prefix for every command, such as `ip netns exec NAME`; default none. */
   readonly prefix?: readonly string[]
   readonly clock: Clock
@@ -28,7 +28,10 @@ const environment = (): NodeJS.ProcessEnv => ({
 })
 
 /** Starts a program with pipes on all three streams. The caller listens for `error`. */
-export function startProgram(words: readonly string[], { prefix = [] }: ProgramHost): ChildProcessWithoutNullStreams {
+export function startProgram(
+  words: readonly string[],
+  { prefix = [] }: ProgramExecOptions,
+): ChildProcessWithoutNullStreams {
   const [program = '', ...args] = [...prefix, ...words]
   const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'], env: environment() })
   // Ignore EPIPE on stdin: a program that exits without reading its input reports the reason on stderr.
@@ -44,7 +47,7 @@ export function startProgram(words: readonly string[], { prefix = [] }: ProgramH
  */
 export async function runProgram(
   words: readonly string[],
-  host: ProgramHost,
+  host: ProgramExecOptions,
   { input = '', signal }: RunOptions = {},
 ): Promise<ProgramOutcome> {
   signal?.throwIfAborted()
@@ -70,7 +73,7 @@ export async function runProgram(
     signal?.throwIfAborted()
     if (late) throw timeoutError(words.join(' '), timeoutMs)
     const outcome = { status, stdout: stdout(), stderr: stderr() }
-    if (status !== 0 && isExecFailure(outcome.stderr)) throw programMissing(words[0] ?? '')
+    if (status !== 0 && isExecFailure(outcome.stderr)) throw programMissingError(words[0] ?? '')
     return outcome
   } finally {
     ended.abort()
@@ -86,7 +89,7 @@ export const timeoutError = (what: string, timeoutMs: number): LinuxNetError =>
 
 /** Converts the error of `spawn`: a program that is absent or may not be executed is `linux-net/program-missing`. */
 export const spawnError = ([program = '']: readonly string[], error: NodeJS.ErrnoException): Error =>
-  error.code === 'ENOENT' || error.code === 'EACCES' ? programMissing(program, error) : error
+  error.code === 'ENOENT' || error.code === 'EACCES' ? programMissingError(program, error) : error
 
 /** Whether `ip netns exec` reports that it did not find the program. */
 export const isExecFailure = (stderr: string): boolean => /^exec of ".*" failed: No such file/m.test(stderr)

@@ -1,7 +1,7 @@
 /** Reads the kernel's counters of silently dropped incoming packets. */
 import { isClusterError } from '@cluster/prelude'
 import { LinuxNetError } from './errors.ts'
-import { type ProgramHost, runProgram } from './run-program.ts'
+import { type ProgramExecOptions, runProgram } from './run-program.ts'
 import type { PacketDrops } from './state/kernel.ts'
 
 /** How long packets are watched, in milliseconds. */
@@ -13,7 +13,10 @@ const watchMs = 1000
  *
  * @throws LinuxNetError `linux-net/observation`, `linux-net/timeout`
  */
-export async function watchDrops(host: ProgramHost, signal?: AbortSignal): Promise<PacketDrops | undefined> {
+export async function samplePacketDrops(
+  host: ProgramExecOptions,
+  signal?: AbortSignal,
+): Promise<PacketDrops | undefined> {
   try {
     const before = await countDrops(host, signal)
     await host.clock.sleep(watchMs, signal)
@@ -29,7 +32,7 @@ export async function watchDrops(host: ProgramHost, signal?: AbortSignal): Promi
 }
 
 /** Reads the kernel's counts of dropped incoming packets since boot. */
-async function countDrops(host: ProgramHost, signal: AbortSignal | undefined): Promise<PacketDrops> {
+async function countDrops(host: ProgramExecOptions, signal: AbortSignal | undefined): Promise<PacketDrops> {
   const names = ['UdpInCsumErrors', 'TcpInCsumErrors', 'TcpExtIPReversePathFilter']
   const { stdout, stderr } = await runProgram(['nstat', '-asz', ...names], host, { signal })
   const [udp, tcp, reversePath] = names.map((name) => new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(stdout)?.[1])

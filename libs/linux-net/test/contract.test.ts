@@ -1,7 +1,7 @@
 /** What whoever is written against the port may rely on: the kernel in memory and the real one keep to it alike. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openKernel } from '../src/index.ts'
-import { batchLine, programOf } from '../src/state/command.ts'
+import { iprouteProgramFor, renderIpBatchLine } from '../src/state/command.ts'
 import {
   createModelKernel,
   diff,
@@ -69,7 +69,7 @@ async function openReal(): Promise<Subject> {
   const kernel = await openKernel({ prefix: machine.prefix, clock: testClock, filterMode: 'nft' })
   return {
     kernel,
-    disturb: (command) => void machine.run(`${programOf(command)} ${batchLine(command)}`),
+    disturb: (command) => void machine.run(`${iprouteProgramFor(command)} ${renderIpBatchLine(command)}`),
     [Symbol.asyncDispose]: async () => {
       await kernel[Symbol.asyncDispose]()
       machine[Symbol.dispose]()

@@ -1,11 +1,11 @@
 import { parseIp4 } from '@cluster/subnet'
 import { describe, expect, it } from 'vitest'
 import { foldSum, sumWords } from '../src/udp-tunnel/checksum.ts'
-import { CounterBlock } from '../src/udp-tunnel/counters.ts'
+import { SharedTunnelCounters } from '../src/udp-tunnel/counters.ts'
 import { DataPlane } from '../src/udp-tunnel/data-plane.ts'
-import { gsoSizeOf, vnetHeaderBytes, writeGsoHeader } from '../src/udp-tunnel/offload.ts'
+import { readGsoSize, vnetHeaderBytes, writeGsoHeader } from '../src/udp-tunnel/offload.ts'
 import { buildPeerTable } from '../src/udp-tunnel/peer-table.ts'
-import { isTransportChecksumRight } from '../src/udp-tunnel/segment.ts'
+import { isTransportChecksumValid } from '../src/udp-tunnel/segment.ts'
 import { FakeTunnelSystem } from './fake-tunnel-system.ts'
 import { countedBytes, makePacket, type PacketFields, viewOf } from './packets.ts'
 
@@ -21,7 +21,7 @@ const table = buildPeerTable(
 function makePlane(more: { isBundling?: boolean; isSenderChecked?: boolean } = {}) {
   const { isBundling = true, isSenderChecked = true } = more
   const system = new FakeTunnelSystem()
-  const counters = new CounterBlock()
+  const counters = new SharedTunnelCounters()
   const plane = new DataPlane(system, counters, table, {
     device: 3,
     socket: 4,
@@ -46,7 +46,7 @@ function bundleOf(payloadBytes: number, segmentBytes: number, fields: PacketFiel
   return bytes
 }
 const isSound = (packet: Uint8Array): boolean =>
-  foldSum(sumWords(viewOf(packet), 0, 20)) === 0xffff && isTransportChecksumRight(viewOf(packet), 0)
+  foldSum(sumWords(viewOf(packet), 0, 20)) === 0xffff && isTransportChecksumValid(viewOf(packet), 0)
 const fromPeer = (sequence: number, more: PacketFields = {}): Uint8Array =>
   makePacket({ source: '10.5.2.2', destination: '10.5.1.2', sequence, payload: countedBytes(100), ...more })
 const peer = address('10.78.0.2')
@@ -154,7 +154,7 @@ describe('from the socket', () => {
     system.arrivals.push(gathered, { from: peer, bytes: fromPeer(300, { identification: 3 }) })
     expect(plane.readSocket()).toBe(false)
     const [written = new Uint8Array(0)] = system.deviceWrites
-    expect([system.deviceWrites.length, written.length, gsoSizeOf(viewOf(written), 0)]).toEqual([1, 450, 100])
+    expect([system.deviceWrites.length, written.length, readGsoSize(viewOf(written), 0)]).toEqual([1, 450, 100])
     expect(written[vnetHeaderBytes + 8]).toBe(62)
     expect(counters.read()).toMatchObject({ receivedPackets: 4, receivedBytes: 560, deviceWrites: 1, socketReads: 1 })
   })

@@ -1,6 +1,6 @@
 /** The kernel as the data plane sees it, in memory: queues for device and socket, and failures on demand. */
 import { constants } from 'node:os'
-import { mmsghdrBytes, mmsghdrField, type Syscalls } from '../src/udp-tunnel/syscalls.ts'
+import { mmsghdrBytes, mmsghdrFieldOffsets, type Syscalls } from '../src/udp-tunnel/syscalls.ts'
 import { viewOf } from './packets.ts'
 
 export type Datagram = { readonly address: number; readonly port: number; readonly bytes: Uint8Array }
@@ -69,14 +69,14 @@ export class FakeTunnelSystem implements Syscalls {
     if (taken.length === 0) return this.#fail('EAGAIN')
     for (const [index, { from, bytes, gatheredSize, isCut = false }] of taken.entries()) {
       const view = viewOf(this.#bytes(messages + index * mmsghdrBytes, mmsghdrBytes))
-      const vector = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.vectors), 16))
+      const vector = viewOf(this.#bytes(this.#pointer(view, mmsghdrFieldOffsets.vectors), 16))
       this.#bytes(this.#pointer(vector, 0), bytes.length).set(bytes)
-      viewOf(this.#bytes(this.#pointer(view, mmsghdrField.name), 16)).setUint32(4, from)
-      view.setUint32(mmsghdrField.moved, bytes.length, true)
-      view.setUint32(mmsghdrField.flags, isCut ? 0x20 : 0, true)
-      view.setUint32(mmsghdrField.controlBytes, gatheredSize === undefined ? 0 : 24, true)
+      viewOf(this.#bytes(this.#pointer(view, mmsghdrFieldOffsets.name), 16)).setUint32(4, from)
+      view.setUint32(mmsghdrFieldOffsets.moved, bytes.length, true)
+      view.setUint32(mmsghdrFieldOffsets.flags, isCut ? 0x20 : 0, true)
+      view.setUint32(mmsghdrFieldOffsets.controlBytes, gatheredSize === undefined ? 0 : 24, true)
       if (gatheredSize === undefined) continue
-      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.control), 24))
+      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrFieldOffsets.control), 24))
       control.setUint32(8, 17, true)
       control.setUint32(12, 104, true)
       control.setUint32(16, gatheredSize, true)
@@ -94,13 +94,13 @@ export class FakeTunnelSystem implements Syscalls {
         return index > 0 ? index : this.#fail(failure)
       }
       const view = viewOf(this.#bytes(messages + index * mmsghdrBytes, mmsghdrBytes))
-      const name = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.name), 16))
+      const name = viewOf(this.#bytes(this.#pointer(view, mmsghdrFieldOffsets.name), 16))
       const all = this.#gather(
-        this.#pointer(view, mmsghdrField.vectors),
-        view.getUint32(mmsghdrField.vectorCount, true),
+        this.#pointer(view, mmsghdrFieldOffsets.vectors),
+        view.getUint32(mmsghdrFieldOffsets.vectorCount, true),
       )
-      const isCut = view.getUint32(mmsghdrField.controlBytes, true) > 0
-      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrField.control), 24))
+      const isCut = view.getUint32(mmsghdrFieldOffsets.controlBytes, true) > 0
+      const control = viewOf(this.#bytes(this.#pointer(view, mmsghdrFieldOffsets.control), 24))
       const size = isCut ? control.getUint16(16, true) : all.length
       const before = this.datagrams.length
       for (let at = 0; at < all.length; at += size) {

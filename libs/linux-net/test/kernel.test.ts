@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import type { Clock } from '@cluster/prelude'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { findExternalInterface, openKernel } from '../src/index.ts'
-import type { FilterMode } from '../src/state/filter.ts'
+import type { FirewallBackend } from '../src/state/filter.ts'
 import {
   diff,
   emptyState,
@@ -297,7 +297,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     })
   })
 
-  describe.each<FilterMode>(['nft', 'iptables'])('with rules in %s', (filterMode) => {
+  describe.each<FirewallBackend>(['nft', 'iptables'])('with rules in %s', (filterMode) => {
     const program = filterMode === 'nft' ? 'nft' : 'iptables'
     const missing = !hasProgram(program)
     const overlay = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
@@ -360,7 +360,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
 
   it.skipIf(!hasProgram('iptables'))('loses the rules of the other packet filter when it changes over', async () => {
     const overlay = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
-    const open = (filterMode: FilterMode): Promise<Kernel> =>
+    const open = (filterMode: FirewallBackend): Promise<Kernel> =>
       openKernel({ prefix: machine.prefix, clock: testClock, filterMode })
     await using before = await open('nft')
     await before.filter.sync(overlay)

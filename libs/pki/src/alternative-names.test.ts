@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type AlternativeName, coversName, parseAlternativeName } from './alternative-names.ts'
+import { type AlternativeName, matchesHostname, parseAlternativeName } from './alternative-names.ts'
 
 it.each<[string, AlternativeName['kind'], string]>([
   ['Core-01.Example.org.', 'dns', 'core-01.example.org'],
@@ -45,5 +45,5 @@ describe('a dialled address', () => {
     ['fd00::2', false],
     ['::10.0.0.1', false],
     ['0x0a000001', false],
-  ])('%s is compared by its value: %s', (dialled, isCovered) => expect(coversName(names, dialled)).toBe(isCovered))
+  ])('%s is compared by its value: %s', (dialled, isCovered) => expect(matchesHostname(names, dialled)).toBe(isCovered))
 })

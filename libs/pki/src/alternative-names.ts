@@ -3,7 +3,7 @@
  * TLS clients compare the host that they connect to only with these.
  */
 import { excerpt } from '@cluster/prelude'
-import { type Asn1, bytesOf, childrenOf, encodeDer, implicitTag, tagOf } from './asn1.ts'
+import { type Asn1, decodeChildren, decodePrimitiveBytes, encodeDer, identifierOctet, implicitTag } from './asn1.ts'
 import { PkiError } from './errors.ts'
 
 export type AlternativeName = {
@@ -21,7 +21,7 @@ export const generalNameTags = { email: implicitTag(1), dns: implicitTag(2), uri
  * @throws `pki/invalid-name`
  */
 export function parseAlternativeName(text: string): AlternativeName {
-  const address = addressBytes(text)
+  const address = parseIpAddressBytes(text)
   if (address !== undefined) return { kind: 'ip', value: renderAddress(address) }
   if (/^[a-z][a-z0-9+.-]*:\/\/[\x21-\x7e]+$/i.test(text)) return { kind: 'uri', value: text }
   if (/^[\x21-\x3f\x41-\x7e]+@[a-z0-9.-]+$/i.test(text)) return { kind: 'email', value: text }
@@ -33,9 +33,9 @@ export function parseAlternativeName(text: string): AlternativeName {
 }
 
 export const decodeAlternativeNames = (value: Asn1): readonly AlternativeName[] =>
-  childrenOf(value).map((name) => {
-    const tag = tagOf(name)
-    const content = name.constructed ? encodeDer(name) : bytesOf(name, tag)
+  decodeChildren(value).map((name) => {
+    const tag = identifierOctet(name)
+    const content = name.constructed ? encodeDer(name) : decodePrimitiveBytes(name, tag)
     const kind = (['dns', 'email', 'uri'] as const).find((one) => generalNameTags[one] === tag)
     if (kind !== undefined) return { kind, value: content.toString('latin1') }
     if (tag === generalNameTags.ip && [4, 16].includes(content.length))
@@ -47,8 +47,8 @@ export const decodeAlternativeNames = (value: Asn1): readonly AlternativeName[] 
  * Hostname verification: whether these names cover the host `dialled`. IP addresses are compared by value. A wildcard
  * matches exactly one leftmost label, and never an IP address.
  */
-export function coversName(names: readonly AlternativeName[], dialled: string): boolean {
-  const address = addressBytes(dialled)
+export function matchesHostname(names: readonly AlternativeName[], dialled: string): boolean {
+  const address = parseIpAddressBytes(dialled)
   if (address !== undefined) return names.some(({ kind, value }) => kind === 'ip' && value === renderAddress(address))
   const name = dialled.toLowerCase().replace(/\.$/, '')
   if (!isDnsName(name)) return false
@@ -60,7 +60,7 @@ export function coversName(names: readonly AlternativeName[], dialled: string): 
 }
 
 /** The bytes of an IPv4 or IPv6 address, undefined for everything else. */
-export function addressBytes(text: string): Buffer | undefined {
+export function parseIpAddressBytes(text: string): Buffer | undefined {
   if (/^(0|[1-9]\d{0,2})(\.(0|[1-9]\d{0,2})){3}$/.test(text)) {
     const parts = text.split('.').map(Number)
     return parts.every((part) => part < 256) ? Buffer.from(parts) : undefined

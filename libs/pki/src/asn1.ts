@@ -4,7 +4,7 @@
  * certificate requests and PKCS#12. node-forge does all encoding and decoding.
  */
 import asn1 from 'node-forge/lib/asn1.js'
-import { malformed } from './errors.ts'
+import { malformedError } from './errors.ts'
 
 /** A node of an ASN.1 tree. node-forge holds the bytes of a primitive value in a Latin-1 string. */
 export type Asn1 = {
@@ -40,7 +40,8 @@ export const explicitTag = (number: number): number => 0xa0 | number
 /** The context tag `[number]` of a primitive value that is tagged IMPLICIT. */
 export const implicitTag = (number: number): number => 0x80 | number
 
-export const tagOf = ({ tagClass, constructed, type }: Asn1): number => tagClass | (constructed ? 0x20 : 0) | type
+export const identifierOctet = ({ tagClass, constructed, type }: Asn1): number =>
+  tagClass | (constructed ? 0x20 : 0) | type
 
 export const primitive = (tag: number, bytes: Uint8Array): Asn1 =>
   asn1.create(tag & 0xc0, tag & 0x1f, false, Buffer.from(bytes).toString('latin1'))
@@ -71,73 +72,76 @@ export function decodeDer(bytes: Buffer): Asn1 {
   try {
     node = asn1.fromDer(bytes.toString('latin1'), { decodeBitStrings: false, maxDepth: 32 })
   } catch (cause) {
-    throw malformed('it is not valid ASN.1', cause)
+    throw malformedError('it is not valid ASN.1', cause)
   }
-  if (!encodeDer(node).equals(bytes)) throw malformed('it is not in DER encoding')
+  if (!encodeDer(node).equals(bytes)) throw malformedError('it is not in DER encoding')
   return node
 }
 
 // Each accessor throws `pki/malformed` if the node is missing or has another tag.
 
 export function expectTag(node: Asn1 | undefined, ...expected: readonly number[]): Asn1 {
-  if (node === undefined) throw malformed('a value is missing')
-  if (!expected.includes(tagOf(node))) throw malformed(`unexpected tag ${tagOf(node)}`)
+  if (node === undefined) throw malformedError('a value is missing')
+  if (!expected.includes(identifierOctet(node))) throw malformedError(`unexpected tag ${identifierOctet(node)}`)
   return node
 }
 
-export function childrenOf(node: Asn1 | undefined, tag: number = tags.sequence): readonly Asn1[] {
+export function decodeChildren(node: Asn1 | undefined, tag: number = tags.sequence): readonly Asn1[] {
   const { value } = expectTag(node, tag)
   return typeof value === 'string' ? [] : value
 }
 
-export function bytesOf(node: Asn1 | undefined, tag: number): Buffer {
+export function decodePrimitiveBytes(node: Asn1 | undefined, tag: number): Buffer {
   const { value } = expectTag(node, tag)
   return Buffer.from(typeof value === 'string' ? value : '', 'latin1')
 }
 
 /** Finds an OPTIONAL field by its tag. */
 export const findTag = (fields: readonly Asn1[], ...wanted: readonly number[]): Asn1 | undefined =>
-  fields.find((field) => wanted.includes(tagOf(field)))
+  fields.find((field) => wanted.includes(identifierOctet(field)))
 
-export const booleanOf = (node: Asn1): boolean => bytesOf(node, tags.boolean).some((byte) => byte !== 0)
+export const decodeBoolean = (node: Asn1): boolean =>
+  decodePrimitiveBytes(node, tags.boolean).some((byte) => byte !== 0)
 
-export function integerOf(node: Asn1 | undefined, tag: number = tags.integer): bigint {
-  const bytes = bytesOf(node, tag)
-  if ((bytes[0] ?? 0x80) >= 0x80) throw malformed('an integer is empty or negative')
+export function decodeInteger(node: Asn1 | undefined, tag: number = tags.integer): bigint {
+  const bytes = decodePrimitiveBytes(node, tag)
+  if ((bytes[0] ?? 0x80) >= 0x80) throw malformedError('an integer is empty or negative')
   return BigInt(`0x${bytes.toString('hex')}`)
 }
 
 /** The content of a BIT STRING that consists of whole bytes: a key or a signature. */
-export function bitStringOf(node: Asn1 | undefined): Buffer {
-  const bytes = bytesOf(node, tags.bitString)
-  if (bytes[0] !== 0) throw malformed('a bit string does not end on a byte boundary')
+export function decodeBitString(node: Asn1 | undefined): Buffer {
+  const bytes = decodePrimitiveBytes(node, tags.bitString)
+  if (bytes[0] !== 0) throw malformedError('a bit string does not end on a byte boundary')
   return bytes.subarray(1)
 }
 
-export function objectIdOf(node: Asn1 | undefined): string {
-  const bytes = bytesOf(node, tags.objectId).toString('latin1')
+export function decodeObjectId(node: Asn1 | undefined): string {
+  const bytes = decodePrimitiveBytes(node, tags.objectId).toString('latin1')
   try {
     const dotted = asn1.derToOid(bytes)
     if (dotted !== undefined) return dotted
   } catch (cause) {
-    throw malformed('an object identifier is too large', cause)
+    throw malformedError('an object identifier is too large', cause)
   }
-  throw malformed('an object identifier is empty')
+  throw malformedError('an object identifier is empty')
 }
 
-export function timeOf(node: Asn1 | undefined): Date {
+export function decodeTime(node: Asn1 | undefined): Date {
   const time = expectTag(node, tags.utcTime, tags.generalizedTime)
   const text = String(time.value)
   // RFC 5280 §4.1.2.5 allows only UTC with seconds. node-forge would read other forms as local time.
-  if (tagOf(time) === tags.utcTime && /^\d{12}Z$/.test(text)) return asn1.utcTimeToDate(text)
-  if (tagOf(time) === tags.generalizedTime && /^\d{14}Z$/.test(text)) return asn1.generalizedTimeToDate(text)
-  throw malformed(`${JSON.stringify(text)} is no time`)
+  if (identifierOctet(time) === tags.utcTime && /^\d{12}Z$/.test(text)) return asn1.utcTimeToDate(text)
+  if (identifierOctet(time) === tags.generalizedTime && /^\d{14}Z$/.test(text)) return asn1.generalizedTimeToDate(text)
+  throw malformedError(`${JSON.stringify(text)} is no time`)
 }
 
-export function stringOf(node: Asn1 | undefined): string {
+export function decodeString(node: Asn1 | undefined): string {
   const { utf8String, printableString, ia5String, teletexString, bmpString: bmp } = tags
   const text = expectTag(node, utf8String, printableString, ia5String, teletexString, bmp)
-  return tagOf(text) === tags.utf8String ? bytesOf(text, tags.utf8String).toString('utf8') : String(text.value)
+  return identifierOctet(text) === tags.utf8String
+    ? decodePrimitiveBytes(text, tags.utf8String).toString('utf8')
+    : String(text.value)
 }
 
 /** The DER of a SEQUENCE, such as a name or a public key. */

@@ -4,9 +4,9 @@ import { type KeyObject, randomBytes } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
 import { type Certificate, decodeCertificate, isIssuedBy } from './certificate.ts'
 import { type AttributeType, commonNameOf, encodeName, renderName } from './distinguished-name.ts'
-import { notAllowed, PkiError } from './errors.ts'
-import type { KeyUsage, Purpose } from './extensions.ts'
-import { createKey, type KeyType, keyIdOf, keyWeaknessOf, publicKeyDer } from './key.ts'
+import { notAllowedError, PkiError } from './errors.ts'
+import type { KeyUsage, TlsKeyPurpose } from './extensions.ts'
+import { computeKeyIdentifier, createKey, describeKeyWeakness, type KeyType, publicKeyDer } from './key.ts'
 import { allowsName, type NameConstraints } from './name-constraints.ts'
 import { joinPem } from './pem.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
@@ -57,7 +57,11 @@ const namesMax = 100
  * @param chain the intermediates from this CA up to the root, without the root
  * @throws `pki/not-allowed` if the key does not match the certificate
  */
-export function authorityOf(certificate: Certificate, key: KeyObject, chain: readonly Certificate[] = []): Authority {
+export function authorityFromCertificate(
+  certificate: Certificate,
+  key: KeyObject,
+  chain: readonly Certificate[] = [],
+): Authority {
   if (!publicKeyDer(key).equals(publicKeyDer(certificate.publicKey)))
     throw new PkiError('pki/not-allowed', `the private key is not that of ${renderName(certificate.subject)}`, {
       hint: 'take the certificate and the key from the same place',
@@ -72,7 +76,7 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
   const name = encodeName(subject)
   const validity = { notBefore: new Date(now.getTime() - backdateMs), notAfter: new Date(now.getTime() + lifetimeMs) }
   const body = { ...caExtensions(pathLength, nameConstraints), subject: name, subjectKey: key }
-  const certificate = await sign({ ...body, ...validity, issuer: name, authorityKeyId: keyIdOf(key) }, key)
+  const certificate = await sign({ ...body, ...validity, issuer: name, authorityKeyId: computeKeyIdentifier(key) }, key)
   return { certificate, key, chain: [] }
 }
 
@@ -86,7 +90,7 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
   const left = parent.certificate.extensions.basicConstraints?.pathLength ?? Number.POSITIVE_INFINITY
   if (pathLength >= left) {
     const message = `the authority allows ${left} levels of authorities below it, not ${pathLength + 1}`
-    throw notAllowed(message, 'issue it by the root, or make a root with a larger path length')
+    throw notAllowedError(message, 'issue it by the root, or make a root with a larger path length')
   }
   const key = options.key ?? (await createKey(keyType))
   const body = { ...caExtensions(pathLength, nameConstraints), subject: encodeName(subject), subjectKey: key }
@@ -143,7 +147,7 @@ type Holder = {
   readonly subject: Buffer
   readonly key: KeyObject
   readonly names: readonly AlternativeName[]
-  readonly purposes: readonly Purpose[]
+  readonly purposes: readonly TlsKeyPurpose[]
 }
 
 function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now = new Date()): Promise<Certificate> {
@@ -188,7 +192,7 @@ const caExtensions = (pathLength: number, nameConstraints: NameConstraints | und
  * tools may compute it differently.
  */
 export const authorityKeyIdOf = ({ certificate, key }: Authority): string =>
-  certificate.extensions.subjectKeyId ?? keyIdOf(key)
+  certificate.extensions.subjectKeyId ?? computeKeyIdentifier(key)
 
 type Body = Omit<CertificateTemplate, 'subjectKeyId'>
 
@@ -198,7 +202,7 @@ function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, no
   const { certificate: issuer, key } = authority
   const { basicConstraints, keyUsage } = issuer.extensions
   if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
-    throw notAllowed('this certificate may not issue others', 'sign with the certificate and key of an authority')
+    throw notAllowedError('this certificate may not issue others', 'sign with the certificate and key of an authority')
   if (now > issuer.notAfter)
     throw new PkiError('pki/not-allowed', `the authority expired on ${issuer.notAfter.toISOString()}`, {
       hint: 'make a new authority and have it trusted everywhere',
@@ -210,11 +214,11 @@ function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, no
 }
 
 async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
-  const weakness = keyWeaknessOf(body.subjectKey)
+  const weakness = describeKeyWeakness(body.subjectKey)
   if (weakness !== undefined)
     throw new PkiError('pki/weak-key', weakness, { hint: 'make a new key; ECDSA P-256 suits everything' })
   const { generateCertificate } = await import('./x509-generators.ts')
-  const template = { ...body, subjectKeyId: keyIdOf(body.subjectKey) }
+  const template = { ...body, subjectKeyId: computeKeyIdentifier(body.subjectKey) }
   return decodeCertificate(await generateCertificate(template, newSerial(), issuerKey))
 }
 

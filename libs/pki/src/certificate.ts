@@ -4,12 +4,12 @@
  */
 
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { childrenOf, decodeDer, encodeSequence, explicitTag, findTag, tagOf } from './asn1.ts'
+import { decodeChildren, decodeDer, encodeSequence, explicitTag, findTag, identifierOctet } from './asn1.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
-import { malformed } from './errors.ts'
+import { malformedError } from './errors.ts'
 import { decodeExtensions, type Extensions } from './extensions.ts'
-import { isCheapToVerify } from './key.ts'
-import { derBlocksOf, renderPem } from './pem.ts'
+import { hasBoundedVerifyCost } from './key.ts'
+import { extractDerBlocks, renderPem } from './pem.ts'
 import { decodeSignatureAlgorithm, type SignatureAlgorithm } from './signature.ts'
 
 /** A parsed X.509 certificate. Parsing does not validate it: see `check`. */
@@ -35,13 +35,13 @@ export type Certificate = {
 /** The first certificate in PEM or DER. @throws `pki/malformed` */
 export const readCertificate = (data: string | Uint8Array): Certificate => {
   const [first] = readCertificates(data)
-  if (first === undefined) throw malformed('there is no certificate in it')
+  if (first === undefined) throw malformedError('there is no certificate in it')
   return first
 }
 
 /** All certificates of a chain or bundle, in the order of the file. @throws `pki/malformed` */
 export const readCertificates = (data: string | Uint8Array): readonly Certificate[] =>
-  derBlocksOf(data, 'CERTIFICATE').map(decodeCertificate)
+  extractDerBlocks(data, 'CERTIFICATE').map(decodeCertificate)
 
 export function decodeCertificate(der: Buffer): Certificate {
   const pem = renderPem('CERTIFICATE', der)
@@ -50,15 +50,15 @@ export function decodeCertificate(der: Buffer): Certificate {
   const x509 = parseWithOpenssl(pem)
   const publicKey = usableKey(() => x509.publicKey)
   const [notBefore, notAfter] = [new Date(x509.validFrom), new Date(x509.validTo)]
-  if (Number.isNaN(+notBefore + +notAfter)) throw malformed('its validity period cannot be read')
-  if (x509.serialNumber.startsWith('-')) throw malformed('its serial number is negative')
+  if (Number.isNaN(+notBefore + +notAfter)) throw malformedError('its validity period cannot be read')
+  if (x509.serialNumber.startsWith('-')) throw malformedError('its serial number is negative')
 
-  const [tbs, algorithm] = childrenOf(decodeDer(der))
-  const fields = childrenOf(tbs)
-  const [, , issuer, , subject] = fields.filter((field) => tagOf(field) !== explicitTag(0))
+  const [tbs, algorithm] = decodeChildren(decodeDer(der))
+  const fields = decodeChildren(tbs)
+  const [, , issuer, , subject] = fields.filter((field) => identifierOctet(field) !== explicitTag(0))
   const extensions = findTag(fields, explicitTag(3))
   if (extensions !== undefined && findTag(fields, explicitTag(0)) === undefined)
-    throw malformed('extensions need version 3')
+    throw malformedError('extensions need version 3')
   return {
     pem,
     serial: renderSerial(BigInt(`0x${x509.serialNumber}`)),
@@ -68,7 +68,7 @@ export function decodeCertificate(der: Buffer): Certificate {
     notAfter,
     publicKey,
     signatureAlgorithm: decodeSignatureAlgorithm(algorithm),
-    extensions: decodeExtensions(extensions && childrenOf(extensions, explicitTag(3))[0]),
+    extensions: decodeExtensions(extensions && decodeChildren(extensions, explicitTag(3))[0]),
     fingerprint: x509.fingerprint256.replaceAll(':', '').toLowerCase(),
     encoded: { subject: encodeSequence(subject), issuer: encodeSequence(issuer) },
     x509,
@@ -79,7 +79,7 @@ function parseWithOpenssl(pem: string): X509Certificate {
   try {
     return new X509Certificate(pem)
   } catch (cause) {
-    throw malformed('OpenSSL cannot parse the certificate', cause)
+    throw malformedError('OpenSSL cannot parse the certificate', cause)
   }
 }
 
@@ -100,7 +100,7 @@ function usableKey(read: () => KeyObject): KeyObject {
     key.export({ format: 'der', type: 'spki' })
     return key
   } catch (cause) {
-    throw malformed('its public key cannot be read', cause)
+    throw malformedError('its public key cannot be read', cause)
   }
 }
 
@@ -112,7 +112,7 @@ export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): bo
 export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
   hasIssuerName(certificate, issuer) &&
   certificate.signatureAlgorithm.scheme !== undefined &&
-  isCheapToVerify(issuer.publicKey) &&
+  hasBoundedVerifyCost(issuer.publicKey) &&
   certificate.x509.verify(issuer.publicKey)
 
 /** Whether subject and issuer are equal, as in a root certificate. */

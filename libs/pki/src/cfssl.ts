@@ -7,7 +7,7 @@ import { parseGoDuration } from '@cluster/go-text'
 import * as v from 'valibot'
 import type { Subject } from './authority.ts'
 import { isAttributeType } from './distinguished-name.ts'
-import { malformed, notAllowed, PkiError } from './errors.ts'
+import { malformedError, notAllowedError, PkiError } from './errors.ts'
 import { type KeyType, keyTypes } from './key.ts'
 import type { Profile } from './profile.ts'
 
@@ -61,9 +61,9 @@ export function readCfsslProfile(json: string, name?: string | undefined): Profi
   const found = name === undefined ? signing.default : signing.profiles[name]
   const called = name === undefined ? 'the default profile' : `the profile ${name}`
   if (found === undefined)
-    throw notAllowed(`there is no profile ${name}`, `choose one of ${Object.keys(signing.profiles).join(', ')}`)
+    throw notAllowedError(`there is no profile ${name}`, `choose one of ${Object.keys(signing.profiles).join(', ')}`)
   if (found.ca_constraint?.is_ca === true)
-    throw notAllowed(`${called} makes authorities`, 'make an intermediate instead')
+    throw notAllowedError(`${called} makes authorities`, 'make an intermediate instead')
   const purposes = (['server', 'client'] as const).filter((purpose) => found.usages.includes(`${purpose} auth`))
   if (purposes.length === 0)
     throw new PkiError('pki/not-allowed', `${called} is neither for servers nor for clients`, {
@@ -80,7 +80,7 @@ export type CfsslOutput = { readonly cert: string; readonly key: string; readonl
 /** Parses the JSON that `cfssl gencert` or `cfssl genkey` prints. @throws `pki/malformed` */
 export function readCfsslOutput(json: string): CfsslOutput {
   const answer = read(answerSchema, json, 'an answer of cfssl')
-  if (answer.cert + answer.key + answer.csr === '') throw malformed('it has none of cert, key and csr')
+  if (answer.cert + answer.key + answer.csr === '') throw malformedError('it has none of cert, key and csr')
   return answer
 }
 
@@ -93,13 +93,13 @@ function read<Schema extends v.GenericSchema>(schema: Schema, json: string, what
     value = JSON.parse(json)
   } catch (cause) {
     // Drop the SyntaxError: its message quotes the input, which may contain a private key.
-    throw malformed(`this is no JSON, but should be ${what}`, cause instanceof SyntaxError ? undefined : cause)
+    throw malformedError(`this is no JSON, but should be ${what}`, cause instanceof SyntaxError ? undefined : cause)
   }
   // valibot would accept an array as an object whose optional fields are all missing.
   const result = v.safeParse(schema, Array.isArray(value) ? undefined : value)
   if (result.success) return result.output
   const places = result.issues.map((issue) => `${v.getDotPath(issue) ?? 'the whole'} should be ${issue.expected}`)
-  throw malformed(`this is not ${what}: ${places.join('; ')}`)
+  throw malformedError(`this is not ${what}: ${places.join('; ')}`)
 }
 
 function keyTypeOf(algorithm: string, size: number): KeyType {
@@ -115,6 +115,6 @@ function keyTypeOf(algorithm: string, size: number): KeyType {
 
 function durationOf(duration: string): number {
   const ms = parseGoDuration(duration)
-  if (ms === undefined || ms <= 0) throw malformed(`${JSON.stringify(duration)} is no time span like "8760h"`)
+  if (ms === undefined || ms <= 0) throw malformedError(`${JSON.stringify(duration)} is no time span like "8760h"`)
   return ms
 }

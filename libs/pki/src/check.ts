@@ -4,11 +4,11 @@
  */
 
 import { excerpt } from '@cluster/prelude'
-import { coversName } from './alternative-names.ts'
+import { matchesHostname } from './alternative-names.ts'
 import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './certificate.ts'
 import { renderName } from './distinguished-name.ts'
-import type { Purpose } from './extensions.ts'
-import { keyWeaknessOf } from './key.ts'
+import type { TlsKeyPurpose } from './extensions.ts'
+import { describeKeyWeakness } from './key.ts'
 import { allowsName } from './name-constraints.ts'
 import { dayMs } from './profile.ts'
 import { isCrlIssuedBy, type RevocationList } from './revocation.ts'
@@ -42,7 +42,7 @@ export type CheckOptions = {
   readonly authorities: readonly Certificate[]
   /** Untrusted certificates that may be used to build a chain. */
   readonly intermediates?: readonly Certificate[] | undefined
-  readonly purpose?: Purpose | undefined
+  readonly purpose?: TlsKeyPurpose | undefined
   /** The host name or IP address that the certificate must be valid for. */
   readonly name?: string | undefined
   /** If given, every CA in the chain must have a current CRL among these. */
@@ -107,7 +107,7 @@ function* checkLeaf(certificate: Certificate, options: CheckOptions): Generator<
       yield error('wrong-purpose', `the key of ${subject} may not sign, which TLS needs`, hint)
     }
   }
-  if (name !== undefined && !coversName(names, name)) {
+  if (name !== undefined && !matchesHostname(names, name)) {
     const valid = names.flatMap(({ kind, value }) => (kind === 'dns' || kind === 'ip' ? excerpt(value) : []))
     const only = valid.length === 0 ? 'it has no names; the common name does not count' : `it is for ${listOf(valid)}`
     const hint = 'dial one of its names, or issue one that has this name too'
@@ -160,7 +160,7 @@ function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Ce
     const hint = `look at the clocks: here it is ${dateOf(now)}`
     yield error('not-yet-valid', `${subject} is valid from ${dateOf(notBefore)}`, hint)
   }
-  const weakness = keyWeaknessOf(publicKey)
+  const weakness = describeKeyWeakness(publicKey)
   if (weakness !== undefined)
     yield error('weak-key', `${subject} has a weak key: ${weakness}`, 'issue one for a new key')
   for (const identifier of extensions.unknownCritical) {

@@ -5,7 +5,7 @@
  */
 
 import type { KeyObject } from 'node:crypto'
-import { type Authority, authorityOf, renewCertificate } from './authority.ts'
+import { type Authority, authorityFromCertificate, renewCertificate } from './authority.ts'
 import { type Certificate, isIssuedBy, isSelfIssued, readCertificate, readCertificates } from './certificate.ts'
 import { DepotFiles } from './depot-files.ts'
 import { renderName } from './distinguished-name.ts'
@@ -280,7 +280,7 @@ export class Depot {
     const chain = readCertificates(await this.#files.read(`${file}.crt`))
     const [certificate = readCertificate('')] = chain
     const intermediates = chain.filter((one) => !isSelfIssued(one))
-    return authorityOf(certificate, key, intermediates)
+    return authorityFromCertificate(certificate, key, intermediates)
   }
 
   #journal(): Promise<readonly JournalEntry[]> {

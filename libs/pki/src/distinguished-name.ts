@@ -45,11 +45,11 @@ export function encodeName(name: string | readonly (readonly [kind: AttributeTyp
 }
 
 export const decodeName = (value: asn1.Asn1 | undefined): DistinguishedName =>
-  asn1.childrenOf(value).flatMap((rdn) =>
-    asn1.childrenOf(rdn, asn1.tags.set).map((attribute) => {
-      const [type, text] = asn1.childrenOf(attribute)
-      const oid = asn1.objectIdOf(type)
-      return [kindOf.get(oid) ?? oid, asn1.stringOf(text)] as const
+  asn1.decodeChildren(value).flatMap((rdn) =>
+    asn1.decodeChildren(rdn, asn1.tags.set).map((attribute) => {
+      const [type, text] = asn1.decodeChildren(attribute)
+      const oid = asn1.decodeObjectId(type)
+      return [kindOf.get(oid) ?? oid, asn1.decodeString(text)] as const
     }),
   )
 

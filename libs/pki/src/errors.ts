@@ -26,8 +26,8 @@ export class PkiError extends ClusterError<PkiErrorCode> {
   override readonly name = 'PkiError'
 }
 
-export const malformed = (reason: string, cause?: unknown): PkiError =>
+export const malformedError = (reason: string, cause?: unknown): PkiError =>
   new PkiError('pki/malformed', reason, { hint: 'make the file again, or ask whoever made it', cause })
 
 /** A `pki/not-allowed` error. */
-export const notAllowed = (message: string, hint: string) => new PkiError('pki/not-allowed', message, { hint })
+export const notAllowedError = (message: string, hint: string) => new PkiError('pki/not-allowed', message, { hint })

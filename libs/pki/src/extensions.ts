@@ -1,7 +1,7 @@
 /** The X.509 extensions that decide what a certificate may be used for (RFC 5280 §4.2), and those of CRLs (RFC 5280 §5.2). */
 import { type AlternativeName, decodeAlternativeNames } from './alternative-names.ts'
 import * as asn1 from './asn1.ts'
-import { malformed } from './errors.ts'
+import { malformedError } from './errors.ts'
 import { decodeNameConstraints, type NameConstraints } from './name-constraints.ts'
 
 export const extensionOids = {
@@ -31,10 +31,10 @@ export const keyUsageBits = [
 
 export type KeyUsage = (typeof keyUsageBits)[number]
 
-export const purposeOids = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+export const extKeyUsageOids = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
 
 /** The side of a TLS connection that a certificate is valid for: serverAuth or clientAuth in extKeyUsage. */
-export type Purpose = keyof typeof purposeOids
+export type TlsKeyPurpose = keyof typeof extKeyUsageOids
 
 /** basicConstraints with CA:TRUE. `pathLength` limits the intermediates below this CA; absent means no limit. */
 export type CaConstraints = { readonly pathLength?: number | undefined }
@@ -61,14 +61,14 @@ export type Extensions = {
 /** Decodes the extensions of a certificate, CSR or CRL. @throws `pki/malformed` */
 export function decodeExtensions(list: asn1.Asn1 | undefined): Extensions {
   const found = new Map<string, { readonly value: Buffer; readonly isCritical: boolean }>()
-  for (const entry of list === undefined ? [] : asn1.childrenOf(list)) {
-    const fields = asn1.childrenOf(entry)
-    const oid = asn1.objectIdOf(fields[0])
+  for (const entry of list === undefined ? [] : asn1.decodeChildren(list)) {
+    const fields = asn1.decodeChildren(entry)
+    const oid = asn1.decodeObjectId(fields[0])
     const critical = asn1.findTag(fields, asn1.tags.boolean)
     // RFC 5280 §4.2 forbids duplicates: two programs could each use a different one.
-    if (found.has(oid)) throw malformed(`the extension ${oid} is there twice`)
-    const value = asn1.bytesOf(fields.at(-1), asn1.tags.octetString)
-    found.set(oid, { value, isCritical: critical !== undefined && asn1.booleanOf(critical) })
+    if (found.has(oid)) throw malformedError(`the extension ${oid} is there twice`)
+    const value = asn1.decodePrimitiveBytes(fields.at(-1), asn1.tags.octetString)
+    found.set(oid, { value, isCritical: critical !== undefined && asn1.decodeBoolean(critical) })
   }
   const take = <T>(name: keyof typeof extensionOids, decode: (value: asn1.Asn1) => T): T | undefined => {
     const entry = found.get(extensionOids[name])
@@ -85,32 +85,34 @@ export function decodeExtensions(list: asn1.Asn1 | undefined): Extensions {
     extKeyUsage: take('extKeyUsage', decodeExtKeyUsage),
     subjectAltName: take('subjectAltName', decodeAlternativeNames) ?? [],
     nameConstraints,
-    subjectKeyId: take('subjectKeyId', (value) => asn1.bytesOf(value, asn1.tags.octetString).toString('hex')),
+    subjectKeyId: take('subjectKeyId', (value) =>
+      asn1.decodePrimitiveBytes(value, asn1.tags.octetString).toString('hex'),
+    ),
     authorityKeyId: take('authorityKeyId', (value) => {
-      const id = asn1.findTag(asn1.childrenOf(value), asn1.implicitTag(0))
-      return id && asn1.bytesOf(id, asn1.implicitTag(0)).toString('hex')
+      const id = asn1.findTag(asn1.decodeChildren(value), asn1.implicitTag(0))
+      return id && asn1.decodePrimitiveBytes(id, asn1.implicitTag(0)).toString('hex')
     }),
-    crlNumber: take('crlNumber', asn1.integerOf),
-    reasonCode: take('reasonCode', (value) => Number(asn1.integerOf(value, asn1.tags.enumerated))),
+    crlNumber: take('crlNumber', asn1.decodeInteger),
+    reasonCode: take('reasonCode', (value) => Number(asn1.decodeInteger(value, asn1.tags.enumerated))),
     unknownCritical: [...found].filter(([, { isCritical }]) => isCritical).map(([oid]) => oid),
   }
 }
 
 function decodeBasicConstraints(value: asn1.Asn1): CaConstraints | undefined {
-  const fields = asn1.childrenOf(value)
+  const fields = asn1.decodeChildren(value)
   const [isCa, pathLength] = [asn1.findTag(fields, asn1.tags.boolean), asn1.findTag(fields, asn1.tags.integer)]
-  if (isCa === undefined || !asn1.booleanOf(isCa)) return undefined
-  return { pathLength: pathLength && Number(asn1.integerOf(pathLength)) }
+  if (isCa === undefined || !asn1.decodeBoolean(isCa)) return undefined
+  return { pathLength: pathLength && Number(asn1.decodeInteger(pathLength)) }
 }
 
 function decodeKeyUsage(value: asn1.Asn1): readonly KeyUsage[] {
   // The first byte of a BIT STRING counts its unused bits.
-  const bytes = asn1.bytesOf(value, asn1.tags.bitString).subarray(1)
+  const bytes = asn1.decodePrimitiveBytes(value, asn1.tags.bitString).subarray(1)
   return keyUsageBits.filter((_, bit) => (bytes[bit >> 3] ?? 0) & (0x80 >> (bit & 7)))
 }
 
 const decodeExtKeyUsage = (value: asn1.Asn1): readonly string[] =>
   asn1
-    .childrenOf(value)
-    .map(asn1.objectIdOf)
-    .map((oid) => Object.entries(purposeOids).find(([, known]) => known === oid)?.[0] ?? oid)
+    .decodeChildren(value)
+    .map(asn1.decodeObjectId)
+    .map((oid) => Object.entries(extKeyUsageOids).find(([, known]) => known === oid)?.[0] ?? oid)

@@ -6,7 +6,7 @@
 export {
   type Authority,
   type AuthorityOptions,
-  authorityOf,
+  authorityFromCertificate,
   type CertificateOptions,
   createAuthority,
   createIntermediate,
@@ -26,8 +26,8 @@ export {
 } from './cfssl.ts'
 export { type CertificateFinding, type CertificateFindingKind, type CheckOptions, check } from './check.ts'
 export { PkiError, type PkiErrorCode } from './errors.ts'
-export type { Purpose } from './extensions.ts'
-export { createKey, type KeyType, keyIdOf, keyTypes, readKey, renderKey } from './key.ts'
+export type { TlsKeyPurpose } from './extensions.ts'
+export { computeKeyIdentifier, createKey, type KeyType, keyTypes, readKey, renderKey } from './key.ts'
 export type { NameConstraints } from './name-constraints.ts'
 export { joinPem } from './pem.ts'
 export { encodePkcs12, type Pkcs12Options } from './pkcs12.ts'
@@ -41,7 +41,7 @@ export {
   type RevocationReason,
   readRevocationLists,
 } from './revocation.ts'
-export { type CertificateRole, isMachineRole, type MachineRole, roleOf } from './role.ts'
+export { type CertificateRole, isMachineRole, type MachineRole, readCertificateRole } from './role.ts'
 export { renderTrustStore } from './trust-anchors.ts'
 
 // For displaying and logging certificates.

@@ -5,7 +5,7 @@
 
 import { open, readFile } from 'node:fs/promises'
 import * as v from 'valibot'
-import { malformed } from './errors.ts'
+import { malformedError } from './errors.ts'
 import { isRevocationReason, type RevocationReason } from './revocation.ts'
 
 const serial = v.pipe(v.string(), v.hexadecimal())
@@ -59,6 +59,6 @@ function parseEntry(line: string, path: string): JournalEntry {
     return v.parse(entrySchema, JSON.parse(line))
   } catch (cause) {
     const danger = 'without it, revoked certificates could be taken for valid'
-    throw malformed(`${path} has a line that cannot be read: ${danger}`, cause)
+    throw malformedError(`${path} has a line that cannot be read: ${danger}`, cause)
   }
 }

@@ -105,20 +105,20 @@ export function encryptPbes2(passphrase: string | Buffer, plain: Buffer) {
  * `asymmetricKeyDetails` of EC and RSA keys only. Node 20 aborts the process when it reads them from a DSA key that is
  * a negative number.
  */
-export const keyDetailsOf = (key: KeyObject): AsymmetricKeyDetails =>
+export const readEcOrRsaKeyDetails = (key: KeyObject): AsymmetricKeyDetails =>
   (['ec', 'rsa', 'rsa-pss'].includes(key.asymmetricKeyType ?? '') && key.asymmetricKeyDetails) || {}
 
 /** The type and size of a key for display: `ECDSA prime256v1`, `RSA 2048`. */
 export function describeKey(key: KeyObject): string {
   const { asymmetricKeyType } = key
-  const { namedCurve, modulusLength } = keyDetailsOf(key)
+  const { namedCurve, modulusLength } = readEcOrRsaKeyDetails(key)
   const size = namedCurve ?? modulusLength ?? ''
   return `${asymmetricKeyType === 'ec' ? 'ECDSA' : asymmetricKeyType?.toUpperCase()} ${size}`.trim()
 }
 
 /** The reason why a key is too weak, or undefined if it is acceptable. */
-export function keyWeaknessOf(key: KeyObject): string | undefined {
-  const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = keyDetailsOf(key)
+export function describeKeyWeakness(key: KeyObject): string | undefined {
+  const { modulusLength = 0, publicExponent = 0n, namedCurve = '' } = readEcOrRsaKeyDetails(key)
   switch (key.asymmetricKeyType) {
     case 'ed25519':
       return undefined
@@ -140,16 +140,16 @@ export const publicKeyDer = (key: KeyObject): Buffer =>
   (key.type === 'private' ? createPublicKey(key) : key).export({ type: 'spki', format: 'der' })
 
 /** The key identifier of RFC 5280 §4.2.1.2 (1), in hexadecimal. SHA-1 only names the key here. */
-export function keyIdOf(key: KeyObject): string {
-  const [, subjectPublicKey] = asn1.childrenOf(asn1.decodeDer(publicKeyDer(key)))
-  return createHash('sha1').update(asn1.bitStringOf(subjectPublicKey)).digest('hex')
+export function computeKeyIdentifier(key: KeyObject): string {
+  const [, subjectPublicKey] = asn1.decodeChildren(asn1.decodeDer(publicKeyDer(key)))
+  return createHash('sha1').update(asn1.decodeBitString(subjectPublicKey)).digest('hex')
 }
 
 /**
  * Guards against denial of service. Verifying a signature takes a hundred times as long if the RSA exponent is as long as the
  * modulus, so a chain of such keys would block a server for seconds. Nearly all keys use 65537.
  */
-export function isCheapToVerify(key: KeyObject): boolean {
-  const { modulusLength = 0, publicExponent = 0n } = keyDetailsOf(key)
+export function hasBoundedVerifyCost(key: KeyObject): boolean {
+  const { modulusLength = 0, publicExponent = 0n } = readEcOrRsaKeyDetails(key)
   return modulusLength <= 8192 && publicExponent <= 0xffffffn
 }

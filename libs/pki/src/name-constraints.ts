@@ -2,7 +2,7 @@
  * Name constraints (RFC 5280 §4.2.1.10). A CA that is limited to `example.org` and `10.0.0.0/8` cannot issue a valid
  * certificate for other hosts, even if its key is stolen.
  */
-import { type AlternativeName, addressBytes, generalNameTags } from './alternative-names.ts'
+import { type AlternativeName, generalNameTags, parseIpAddressBytes } from './alternative-names.ts'
 import * as asn1 from './asn1.ts'
 import { PkiError } from './errors.ts'
 
@@ -22,10 +22,10 @@ export function encodeNameConstraints({ permitted, excluded }: NameConstraints):
 }
 
 function encodeSubtree(name: string): asn1.Asn1 {
-  if (/^[a-z0-9.-]*$/i.test(name) && addressBytes(name) === undefined)
+  if (/^[a-z0-9.-]*$/i.test(name) && parseIpAddressBytes(name) === undefined)
     return asn1.primitive(generalNameTags.dns, Buffer.from(name.toLowerCase()))
   const [text = '', digits = ''] = name.split('/')
-  const address = addressBytes(text)
+  const address = parseIpAddressBytes(text)
   const prefix = Number(digits)
   if (address === undefined || !/^\d+$/.test(digits) || prefix > address.length * 8)
     throw new PkiError('pki/invalid-name', `${JSON.stringify(name)} is neither a domain nor a range of addresses`, {
@@ -41,8 +41,8 @@ function encodeSubtree(name: string): asn1.Asn1 {
 /** Returns undefined if a constraint is on another name type than DNS or IP, which this file cannot evaluate. */
 export function decodeNameConstraints(value: asn1.Asn1): NameConstraints | undefined {
   const subtrees = (number: number): readonly (string | undefined)[] => {
-    const list = asn1.findTag(asn1.childrenOf(value), asn1.explicitTag(number))
-    return list === undefined ? [] : asn1.childrenOf(list, asn1.explicitTag(number)).map(decodeSubtree)
+    const list = asn1.findTag(asn1.decodeChildren(value), asn1.explicitTag(number))
+    return list === undefined ? [] : asn1.decodeChildren(list, asn1.explicitTag(number)).map(decodeSubtree)
   }
   const [permitted, excluded] = [subtrees(0), subtrees(1)]
   const isKnown = (limit: string | undefined): limit is string => limit !== undefined
@@ -50,10 +50,10 @@ export function decodeNameConstraints(value: asn1.Asn1): NameConstraints | undef
 }
 
 function decodeSubtree(value: asn1.Asn1): string | undefined {
-  const [base, ...distances] = asn1.childrenOf(value)
+  const [base, ...distances] = asn1.decodeChildren(value)
   if (base === undefined || distances.length > 0) return undefined
-  const tag = asn1.tagOf(base)
-  const content = asn1.bytesOf(base, tag)
+  const tag = asn1.identifierOctet(base)
+  const content = asn1.decodePrimitiveBytes(base, tag)
   const name = content.toString('latin1')
   if (tag === generalNameTags.dns) return /^[\w.-]*$/.test(name) ? name : undefined
   const half = content.length / 2
@@ -95,7 +95,7 @@ const wildcardCovers = (name: string, domain: string): boolean =>
 function isInRange(address: string, range: string): boolean {
   const [start = '', prefix] = range.split('/')
   const bits = (text: string): string =>
-    [...(addressBytes(text) ?? [])].map((byte) => byte.toString(2).padStart(8, '0')).join('')
+    [...(parseIpAddressBytes(text) ?? [])].map((byte) => byte.toString(2).padStart(8, '0')).join('')
   const [own, limit] = [bits(address), bits(start)]
   return own.length === limit.length && own.slice(0, Number(prefix)) === limit.slice(0, Number(prefix))
 }

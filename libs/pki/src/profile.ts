@@ -1,10 +1,10 @@
 /** Certificate profiles: the extended key usage and the default lifetime for each kind of certificate. */
-import type { Purpose } from './extensions.ts'
+import type { TlsKeyPurpose } from './extensions.ts'
 
 export const dayMs = 24 * 60 * 60 * 1000
 
 export type Profile = {
-  readonly purposes: readonly Purpose[]
+  readonly purposes: readonly TlsKeyPurpose[]
   readonly lifetimeMs: number
 }
 

@@ -5,15 +5,15 @@
 
 import type { KeyObject } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
-import { type Asn1, childrenOf, decodeDer, encodeSequence, explicitTag, objectIdOf, tags } from './asn1.ts'
+import { type Asn1, decodeChildren, decodeDer, decodeObjectId, encodeSequence, explicitTag, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
 import { type Certificate, readPublicKey } from './certificate.ts'
 import { type DistinguishedName, decodeName, encodeName, isAttributeType } from './distinguished-name.ts'
-import { malformed, notAllowed, PkiError } from './errors.ts'
+import { malformedError, notAllowedError, PkiError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
-import { derBlocksOf, renderPem } from './pem.ts'
+import { extractDerBlocks, renderPem } from './pem.ts'
 import { profiles } from './profile.ts'
-import { decodeSigned, isSignedBy } from './signature.ts'
+import { decodeSignedStructure, isSignedBy } from './signature.ts'
 
 export type CertificateRequest = {
   readonly pem: string
@@ -37,8 +37,8 @@ export async function createRequest(
 
 /** Parses a request and verifies its signature. @throws `pki/malformed`, `pki/bad-signature` */
 export function readRequest(data: string | Uint8Array): CertificateRequest {
-  const [first] = derBlocksOf(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
-  if (first === undefined) throw malformed('there is no certificate request in it')
+  const [first] = extractDerBlocks(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
+  if (first === undefined) throw malformedError('there is no certificate request in it')
   return decodeRequest(first)
 }
 
@@ -53,7 +53,7 @@ export async function signRequest(
 ): Promise<Certificate> {
   if (request.requestsCa) {
     const hint = 'make an intermediate on purpose, or make the request without CA:TRUE'
-    throw notAllowed('the request asks for an authority, which could issue certificates for everybody', hint)
+    throw notAllowedError('the request asks for an authority, which could issue certificates for everybody', hint)
   }
   const { purposes } = typeof options.profile === 'string' ? profiles[options.profile] : options.profile
   const asked = request.names.filter(({ kind }) => kind === 'dns' || kind === 'ip').map(({ value }) => value)
@@ -68,7 +68,7 @@ export async function signRequest(
 }
 
 function decodeRequest(bytes: Buffer): CertificateRequest {
-  const { fields, signed } = decodeSigned(decodeDer(bytes))
+  const { fields, signed } = decodeSignedStructure(decodeDer(bytes))
   const [, name, keyInfo, attributes] = fields
   const subject = decodeName(name)
   const publicKey = readPublicKey(encodeSequence(keyInfo))
@@ -92,9 +92,9 @@ function decodeRequest(bytes: Buffer): CertificateRequest {
 }
 
 function requestedExtensions(attributes: Asn1): Asn1 | undefined {
-  for (const attribute of childrenOf(attributes, explicitTag(0))) {
-    const [type, values] = childrenOf(attribute)
-    if (objectIdOf(type) === extensionRequest) return childrenOf(values, tags.set)[0]
+  for (const attribute of decodeChildren(attributes, explicitTag(0))) {
+    const [type, values] = decodeChildren(attribute)
+    if (decodeObjectId(type) === extensionRequest) return decodeChildren(values, tags.set)[0]
   }
   return undefined
 }

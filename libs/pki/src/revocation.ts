@@ -4,11 +4,11 @@ import * as asn1 from './asn1.ts'
 import { type Authority, authorityKeyIdOf } from './authority.ts'
 import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
-import { malformed, notAllowed } from './errors.ts'
+import { malformedError, notAllowedError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
-import { derBlocksOf, renderPem } from './pem.ts'
+import { extractDerBlocks, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
-import { decodeSigned, isSignedBy, type SignedData } from './signature.ts'
+import { decodeSignedStructure, isSignedBy, type SignedData } from './signature.ts'
 
 const reasonCodes = {
   unspecified: 0,
@@ -61,7 +61,10 @@ export async function createRevocationList(
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
   if (!canSignCrls(authority.certificate)) {
     const hint = 'replace it by a new one, as all authorities that etcd-ca made'
-    throw notAllowed('this authority may not sign revocation lists: servers go on to accept what was revoked', hint)
+    throw notAllowedError(
+      'this authority may not sign revocation lists: servers go on to accept what was revoked',
+      hint,
+    )
   }
   const template = {
     issuer: authority.certificate.encoded.subject,
@@ -82,7 +85,7 @@ export async function createRevocationList(
 
 /** Parses all CRLs in PEM or DER. Signatures are verified later, by `check`. @throws `pki/malformed` */
 export const readRevocationLists = (data: string | Uint8Array): readonly RevocationList[] =>
-  derBlocksOf(data, 'X509 CRL').map(decodeList)
+  extractDerBlocks(data, 'X509 CRL').map(decodeList)
 
 /** Whether a CA may sign CRLs. A certificate without a keyUsage extension is unrestricted. */
 export const canSignCrls = ({ extensions }: Certificate): boolean => extensions.keyUsage?.includes('crlSign') !== false
@@ -92,37 +95,39 @@ export const isCrlIssuedBy = ({ encoded }: RevocationList, issuer: Certificate):
   encoded.issuer.equals(issuer.encoded.subject) && canSignCrls(issuer) && isSignedBy(encoded.signed, issuer.publicKey)
 
 function decodeList(bytes: Buffer): RevocationList {
-  const { fields, signed } = decodeSigned(asn1.decodeDer(bytes))
+  const { fields, signed } = decodeSignedStructure(asn1.decodeDer(bytes))
   // The version, an INTEGER, is optional.
-  const [, issuer, thisUpdate, ...optional] = fields.filter((field) => asn1.tagOf(field) !== asn1.tags.integer)
+  const [, issuer, thisUpdate, ...optional] = fields.filter(
+    (field) => asn1.identifierOctet(field) !== asn1.tags.integer,
+  )
   const nextUpdate = asn1.findTag(optional, asn1.tags.utcTime, asn1.tags.generalizedTime)
-  if (nextUpdate === undefined) throw malformed('the list does not say until when it is valid')
+  if (nextUpdate === undefined) throw malformedError('the list does not say until when it is valid')
   const [entries, extensions] = [
     asn1.findTag(optional, asn1.tags.sequence),
     asn1.findTag(optional, asn1.explicitTag(0)),
   ]
   const { crlNumber = 0n, unknownCritical } = decodeExtensions(
-    extensions && asn1.childrenOf(extensions, asn1.explicitTag(0))[0],
+    extensions && asn1.decodeChildren(extensions, asn1.explicitTag(0))[0],
   )
   // Delta CRLs and partitioned CRLs are marked by a critical extension. They must not be mistaken for complete ones.
-  if (unknownCritical.length > 0) throw malformed('it is not a complete list')
+  if (unknownCritical.length > 0) throw malformedError('it is not a complete list')
   return {
     pem: renderPem('X509 CRL', bytes),
     issuer: decodeName(issuer),
     number: crlNumber,
-    thisUpdate: asn1.timeOf(thisUpdate),
-    nextUpdate: asn1.timeOf(nextUpdate),
-    revoked: new Map(entries === undefined ? [] : asn1.childrenOf(entries).map(decodeEntry)),
+    thisUpdate: asn1.decodeTime(thisUpdate),
+    nextUpdate: asn1.decodeTime(nextUpdate),
+    revoked: new Map(entries === undefined ? [] : asn1.decodeChildren(entries).map(decodeEntry)),
     encoded: { issuer: asn1.encodeSequence(issuer), signed },
   }
 }
 
 function decodeEntry(entry: asn1.Asn1): readonly [string, Revocation] {
-  const [serial, date, extensions] = asn1.childrenOf(entry)
+  const [serial, date, extensions] = asn1.decodeChildren(entry)
   const { reasonCode } = decodeExtensions(extensions)
   const reasons = Object.keys(reasonCodes).filter(isRevocationReason)
   const reason = reasons.find((name) => reasonCodes[name] === reasonCode) ?? 'unspecified'
-  return [renderSerial(asn1.integerOf(serial)), { at: asn1.timeOf(date), reason }]
+  return [renderSerial(asn1.decodeInteger(serial)), { at: asn1.decodeTime(date), reason }]
 }
 
 export const isRevocationReason = (text: string | undefined): text is RevocationReason =>

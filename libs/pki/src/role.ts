@@ -29,7 +29,7 @@ const isRoleUri = ({ kind, value }: AlternativeName): boolean => kind === 'uri' 
  * The role in a certificate, and the machine ID or user name that holds it. Validate the certificate before you rely on
  * this.
  */
-export function roleOf(
+export function readCertificateRole(
   certificate: Certificate,
 ): { readonly role: CertificateRole; readonly holder: string } | undefined {
   const [claim, ...others] = certificate.extensions.subjectAltName.filter(isRoleUri)

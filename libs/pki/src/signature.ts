@@ -1,8 +1,8 @@
 /** The signed envelope that certificates, requests and CRLs share, and the signature algorithms that are accepted. */
 import { constants, type KeyObject, verify } from 'node:crypto'
-import { type Asn1, bitStringOf, childrenOf, encodeDer, explicitTag, findTag, objectIdOf } from './asn1.ts'
-import { malformed } from './errors.ts'
-import { isCheapToVerify } from './key.ts'
+import { type Asn1, decodeBitString, decodeChildren, decodeObjectId, encodeDer, explicitTag, findTag } from './asn1.ts'
+import { malformedError } from './errors.ts'
+import { hasBoundedVerifyCost } from './key.ts'
 
 export type SignatureAlgorithm = {
   /** The algorithm's OID in dotted notation. */
@@ -39,28 +39,32 @@ const pssHashes: Readonly<Record<string, string>> = {
 
 /** Decodes an AlgorithmIdentifier. @throws `pki/malformed` */
 export function decodeSignatureAlgorithm(node: Asn1 | undefined): SignatureAlgorithm {
-  const [identifier, parameters] = childrenOf(node)
-  const oid = objectIdOf(identifier)
+  const [identifier, parameters] = decodeChildren(node)
+  const oid = decodeObjectId(identifier)
   if (oid !== rsaPssOid) return { oid, scheme: schemes[oid] }
   // RSA-PSS names its hash in the parameters. If the field is absent, the hash is SHA-1 (RFC 4055 §3.1).
-  const field = findTag(childrenOf(parameters), explicitTag(0))
-  const hash = field && pssHashes[objectIdOf(childrenOf(childrenOf(field, explicitTag(0))[0])[0])]
+  const field = findTag(decodeChildren(parameters), explicitTag(0))
+  const hash = field && pssHashes[decodeObjectId(decodeChildren(decodeChildren(field, explicitTag(0))[0])[0])]
   return { oid, scheme: hash === undefined ? undefined : { kind: 'rsa-pss', hash } }
 }
 
 /** Splits a request or a CRL into the fields of its body and its signature. @throws `pki/malformed` */
-export function decodeSigned(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: SignedData } {
-  const [body, algorithm, signature, ...surplus] = childrenOf(node)
-  if (body === undefined || surplus.length > 0) throw malformed('it does not consist of a body and a signature')
+export function decodeSignedStructure(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: SignedData } {
+  const [body, algorithm, signature, ...surplus] = decodeChildren(node)
+  if (body === undefined || surplus.length > 0) throw malformedError('it does not consist of a body and a signature')
   return {
-    fields: childrenOf(body),
-    signed: { tbs: encodeDer(body), algorithm: decodeSignatureAlgorithm(algorithm), signature: bitStringOf(signature) },
+    fields: decodeChildren(body),
+    signed: {
+      tbs: encodeDer(body),
+      algorithm: decodeSignatureAlgorithm(algorithm),
+      signature: decodeBitString(signature),
+    },
   }
 }
 
 /** Whether `key` made the signature with an accepted algorithm. OpenSSL verifies it. */
 export function isSignedBy({ tbs, algorithm: { scheme }, signature }: SignedData, key: KeyObject): boolean {
-  if (scheme === undefined || !isCheapToVerify(key)) return false
+  if (scheme === undefined || !hasBoundedVerifyCost(key)) return false
   const isPss = scheme.kind === 'rsa-pss'
   if (key.asymmetricKeyType !== scheme.kind && !(isPss && key.asymmetricKeyType === 'rsa')) return false
   try {

@@ -1,7 +1,7 @@
 /** Trust anchors: the certificates of a CA file at which a chain may end (RFC 5280 §6.1.1). */
 import { encodeDer, objectId, sequence } from './asn1.ts'
 import { type Certificate, hasIssuerName, isSelfIssued } from './certificate.ts'
-import { purposeOids } from './extensions.ts'
+import { extKeyUsageOids } from './extensions.ts'
 import { renderPem } from './pem.ts'
 
 /**
@@ -19,7 +19,7 @@ export const isTrustAnchor = (certificate: Certificate, authorities: readonly Ce
  * same, but `tls.Server` does not pass it on.
  */
 export function renderTrustStore(authorities: readonly Certificate[]): string {
-  const trustSettings = encodeDer(sequence(sequence(...Object.values(purposeOids).map(objectId))))
+  const trustSettings = encodeDer(sequence(sequence(...Object.values(extKeyUsageOids).map(objectId))))
   const render = (one: Certificate): string =>
     !isSelfIssued(one) && isTrustAnchor(one, authorities)
       ? renderPem('TRUSTED CERTIFICATE', Buffer.concat([one.x509.raw, trustSettings]))

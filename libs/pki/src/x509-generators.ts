@@ -11,12 +11,12 @@ import { PkiError } from './errors.ts'
 import {
   type CaConstraints,
   extensionOids,
+  extKeyUsageOids,
   type KeyUsage,
   keyUsageBits,
-  type Purpose,
-  purposeOids,
+  type TlsKeyPurpose,
 } from './extensions.ts'
-import { keyDetailsOf, publicKeyDer } from './key.ts'
+import { publicKeyDer, readEcOrRsaKeyDetails } from './key.ts'
 import { encodeNameConstraints, type NameConstraints } from './name-constraints.ts'
 
 /** The content of a certificate. Names are DER. */
@@ -29,7 +29,7 @@ export type CertificateTemplate = {
   /** The basicConstraints of a CA certificate. If absent, the certificate gets CA:FALSE. */
   readonly basicConstraints?: CaConstraints | undefined
   readonly keyUsage: readonly KeyUsage[]
-  readonly extKeyUsage?: readonly Purpose[] | undefined
+  readonly extKeyUsage?: readonly TlsKeyPurpose[] | undefined
   readonly subjectAltName?: readonly AlternativeName[] | undefined
   readonly nameConstraints?: NameConstraints | undefined
   readonly subjectKeyId: string
@@ -44,7 +44,7 @@ export async function generateCertificate(template: CertificateTemplate, serial:
   const extensions = [
     new x509.BasicConstraintsExtension(basicConstraints !== undefined, basicConstraints?.pathLength, true),
     new x509.KeyUsagesExtension(keyUsageFlags, true),
-    extKeyUsage && new x509.ExtendedKeyUsageExtension(extKeyUsage.map((purpose) => purposeOids[purpose])),
+    extKeyUsage && new x509.ExtendedKeyUsageExtension(extKeyUsage.map((purpose) => extKeyUsageOids[purpose])),
     // With an empty subject the extension must be critical (RFC 5280 §4.2.1.6).
     subjectAltName.length === 0
       ? undefined
@@ -115,7 +115,7 @@ const webCurves: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp3
 
 /** The WebCrypto algorithm that a key signs with. The hash is as strong as the key. */
 function algorithmOf(key: KeyObject): { readonly name: string; readonly namedCurve?: string; readonly hash?: string } {
-  const { modulusLength = 0, namedCurve: curve = '' } = keyDetailsOf(key)
+  const { modulusLength = 0, namedCurve: curve = '' } = readEcOrRsaKeyDetails(key)
   const namedCurve = webCurves[curve]
   const isLargest = namedCurve === 'P-521' || modulusLength >= 4096
   const hash = isLargest ? 'SHA-512' : namedCurve === 'P-384' || modulusLength >= 3072 ? 'SHA-384' : 'SHA-256'

@@ -1,11 +1,16 @@
 /** Certificates that no authority should issue: every field can be wrong. */
 import { type KeyObject, sign } from 'node:crypto'
-import type { Authority, Certificate, NameConstraints, Purpose } from '@cluster/pki'
-import { type AlternativeName, addressBytes, generalNameTags, parseAlternativeName } from '../src/alternative-names.ts'
+import type { Authority, Certificate, NameConstraints, TlsKeyPurpose } from '@cluster/pki'
+import {
+  type AlternativeName,
+  generalNameTags,
+  parseAlternativeName,
+  parseIpAddressBytes,
+} from '../src/alternative-names.ts'
 import * as asn1 from '../src/asn1.ts'
 import { decodeCertificate } from '../src/certificate.ts'
 import { encodeName } from '../src/distinguished-name.ts'
-import { type CaConstraints, extensionOids, type KeyUsage, keyUsageBits, purposeOids } from '../src/extensions.ts'
+import { type CaConstraints, extensionOids, extKeyUsageOids, type KeyUsage, keyUsageBits } from '../src/extensions.ts'
 import { publicKeyDer } from '../src/key.ts'
 import { encodeNameConstraints } from '../src/name-constraints.ts'
 import { dayMs } from '../src/profile.ts'
@@ -85,11 +90,11 @@ export const extension = {
     const byte = bits.reduce((sum, bit) => sum | (0x80 >> bit), 0)
     return anyExtension(extensionOids.keyUsage, der(tags.bitString, Buffer.of(7 - Math.max(...bits), byte)), true)
   },
-  extKeyUsage: (purposes: readonly Purpose[]): Buffer =>
-    anyExtension(extensionOids.extKeyUsage, sequence(...purposes.map((purpose) => objectId(purposeOids[purpose])))),
+  extKeyUsage: (purposes: readonly TlsKeyPurpose[]): Buffer =>
+    anyExtension(extensionOids.extKeyUsage, sequence(...purposes.map((purpose) => objectId(extKeyUsageOids[purpose])))),
   subjectAltName: (names: readonly AlternativeName[]): Buffer => {
     const encode = ({ kind, value }: AlternativeName): Buffer =>
-      der(generalNameTags[kind === 'other' ? 'dns' : kind], addressBytes(value) ?? Buffer.from(value))
+      der(generalNameTags[kind === 'other' ? 'dns' : kind], parseIpAddressBytes(value) ?? Buffer.from(value))
     return anyExtension(extensionOids.subjectAltName, sequence(...names.map(encode)))
   },
   nameConstraints: (constraints: NameConstraints): Buffer =>

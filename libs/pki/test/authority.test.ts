@@ -1,15 +1,15 @@
 import type { KeyObject } from 'node:crypto'
 import {
   type Authority,
-  authorityOf,
+  authorityFromCertificate,
   createAuthority,
   createIntermediate,
   createKey,
   createRequest,
   issueCertificate,
+  readCertificateRole,
   readRequest,
   renewCertificate,
-  roleOf,
   signRequest,
 } from '@cluster/pki'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -49,10 +49,10 @@ describe('an authority', () => {
 
   it('cannot be replaced by a server certificate or another key', async () => {
     const server = await issueCertificate(root, { profile: 'server', subject: 'web', key, names: ['web'], now })
-    const authority = authorityOf(server, key)
+    const authority = authorityFromCertificate(server, key)
     const issue = () => issueCertificate(authority, { profile: 'client', subject: 'ann', key, now })
     await expect(issue).rejects.toThrowError(refusedWith('pki/not-allowed'))
-    expect(() => authorityOf(root.certificate, key)).toThrowError(refusedWith('pki/not-allowed'))
+    expect(() => authorityFromCertificate(root.certificate, key)).toThrowError(refusedWith('pki/not-allowed'))
   })
 
   it('refuses a server certificate without alternative names', async () => {
@@ -64,9 +64,9 @@ describe('an authority', () => {
 describe('a role', () => {
   it('comes from the profile, and stays when the certificate is renewed', async () => {
     const agent = await issueCertificate(root, { profile: 'agent', subject: 'machine/1 ü', key, now })
-    expect(roleOf(agent)).toEqual({ role: 'agent', holder: 'machine/1 ü' })
+    expect(readCertificateRole(agent)).toEqual({ role: 'agent', holder: 'machine/1 ü' })
     const renewed = await renewCertificate(root, agent, { now: after(20) })
-    expect([roleOf(renewed), renewed.notAfter]).toEqual([roleOf(agent), after(50)])
+    expect([readCertificateRole(renewed), renewed.notAfter]).toEqual([readCertificateRole(agent), after(50)])
   })
 
   it('is in no other certificate, whatever its subject says', async () => {
@@ -74,7 +74,7 @@ describe('a role', () => {
       ['OU', 'operator'],
       ['CN', 'cluster:operator:ann'],
     ] as const
-    expect(roleOf(await issueCertificate(root, { profile: 'client', subject, key, now }))).toBeUndefined()
+    expect(readCertificateRole(await issueCertificate(root, { profile: 'client', subject, key, now }))).toBeUndefined()
   })
 })
 

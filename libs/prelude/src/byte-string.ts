@@ -3,7 +3,7 @@
  * way, because it is lossless, string comparison is byte comparison, and V8 uses one byte for each character. Node's
  * `latin1` encoding reads and writes them.
  */
-import { pureLatin1 } from './latin1.ts'
+import { portableLatin1Codec } from './latin1.ts'
 
 declare const characters: unique symbol
 
@@ -22,15 +22,15 @@ export function byteStringOf(text: Text): ByteString {
   const plain: string = text
   if (isAscii(plain)) return plain
   const bytes = new TextEncoder().encode(text)
-  return pureLatin1.latin1Slice(bytes, 0, bytes.length)
+  return portableLatin1Codec.latin1Slice(bytes, 0, bytes.length)
 }
 
 /** Decodes a byte string as UTF-8. Invalid sequences become U+FFFD. */
-export function textOf(byteString: ByteString): Text {
+export function decodeUtf8ByteString(byteString: ByteString): Text {
   const plain: string = byteString
   if (isAscii(plain)) return plain
   const bytes = new Uint8Array(plain.length)
-  pureLatin1.latin1Write(bytes, plain, 0)
+  portableLatin1Codec.latin1Write(bytes, plain, 0)
   return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
 }
 

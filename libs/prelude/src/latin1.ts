@@ -14,7 +14,7 @@ export type Latin1Codec = {
 const charactersPerCall = 4096
 
 /** A codec in plain JavaScript, which also runs in browsers. */
-export const pureLatin1: Latin1Codec = {
+export const portableLatin1Codec: Latin1Codec = {
   latin1Slice: (bytes, start, end) => {
     let text = ''
     let at = start

@@ -5,7 +5,7 @@ const controls = /(?!\t)[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
  * Replaces control characters with their code points: `a<U+001B>[2J`. Use it before printing untrusted text, to prevent
  * terminal escapes and forged log lines.
  */
-export const visibleControls = (text: string): string => text.replace(controls, shownAsNumber)
+export const escapeControlCharacters = (text: string): string => text.replace(controls, shownAsNumber)
 
 /** Replaces all invisible characters except the space with their code points: `10.5.0.0/16<U+00A0>`. */
 export const visibleText = (text: string): string => text.replace(/(?! )[\p{Z}\p{C}]/gu, shownAsNumber)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { buildClusterUnits, type QuadletSet, translateQuadletSet } from './cluster-units.ts'
+import { buildClusterUnits, type QuadletFileSet, translateQuadletSet } from './cluster-units.ts'
 import type { LocalFile } from './files-unit.ts'
 
 const shop = {
@@ -10,7 +10,7 @@ const shop = {
   'shop.network': '[Network]\n',
 }
 
-const setOf = (files: Readonly<Record<string, string>>, only?: string): QuadletSet => ({
+const setOf = (files: Readonly<Record<string, string>>, only?: string): QuadletFileSet => ({
   name: only === undefined ? 'shop' : only.replace(/\..*/, ''),
   files: Object.entries(files).map(([path, text]) => ({ path, text })),
   only,

@@ -2,13 +2,13 @@
  * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
-import { hasFleetUnitType, hashOptions, matchGlob, optionsOfText, type UnitOption } from '@cluster/unit-file'
-import { type ClusterUnits, folderKey, problemsInCluster, settingOf } from './existing-units.ts'
-import { filesService, type LocalFile } from './files-unit.ts'
+import { hasFleetUnitType, hashOptions, matchGlob, readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
+import { type ClusterUnits, checkAgainstClusterUnits, sourceDirectoryKey, unitOptionValue } from './existing-units.ts'
+import { type LocalFile, renderFileWriterService } from './files-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
-export type QuadletSet = {
+export type QuadletFileSet = {
   /**
    * The directory name on the machines for these files: the local directory's name, or that of a single started file.
    */
@@ -22,8 +22,8 @@ export type QuadletSet = {
 /** A generated unit and its source file. The unit that writes the local files has no `path`. */
 export type QuadletUnit = { readonly name: string; readonly text: string; readonly path?: string | undefined }
 
-export type TranslatedSet = {
-  readonly set: QuadletSet
+export type TranslatedQuadletSet = {
+  readonly set: QuadletFileSet
   /** The services in dependency order. */
   readonly services: readonly QuadletService[]
   readonly problems: readonly QuadletProblem[]
@@ -31,12 +31,12 @@ export type TranslatedSet = {
   readonly beside: readonly string[]
 }
 
-const placeOf = ({ name }: QuadletSet): string => `/var/lib/fleet/files/${name}`
+const placeOf = ({ name }: QuadletFileSet): string => `/var/lib/fleet/files/${name}`
 
 /**
  * Translates a set and lists the local files that the caller must read. The services work with podman 4.3 (Debian 12).
  */
-export function translateQuadletSet(set: QuadletSet): TranslatedSet {
+export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const place = placeOf(set)
   const fromFolder = (path: string): string => path.slice(place.length + 1)
   const files = set.files.map(({ path, text }) => ({ path: `${place}/${path}`, text }))
@@ -79,7 +79,9 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
   for (const service of all) if (only === undefined || service.path === only) visit(service.name)
   // Also include the units that the selected services start. `ordered` grows during the loop.
   for (const { text } of ordered) {
-    const starts = optionsOfText(text).filter(({ name }) => /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name))
+    const starts = readOptionsOrEmpty(text).filter(({ name }) =>
+      /^(?:Requires|Requisite|BindsTo|Wants|Upholds)$/.test(name),
+    )
     for (const name of starts.flatMap(({ value }) => value.split(/\s+/))) visit(name)
   }
   return [...ordered]
@@ -113,7 +115,7 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
  * @param cluster the existing units; a single file is placed with the existing volumes and networks that it uses
  */
 export function buildClusterUnits(
-  { set, services, problems, beside }: TranslatedSet,
+  { set, services, problems, beside }: TranslatedQuadletSet,
   found: ReadonlyMap<string, LocalFile>,
   cluster: ClusterUnits = new Map(),
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
@@ -122,7 +124,7 @@ export function buildClusterUnits(
     // Skip this after an error: a refused file has no service, and would be reported as removed.
     ...(problems.some(isError)
       ? []
-      : problemsInCluster(cluster, set.only === undefined ? set.name : undefined, services)),
+      : checkAgainstClusterUnits(cluster, set.only === undefined ? set.name : undefined, services)),
     ...beside.flatMap((path) => {
       const remedy = 'put it there, or name a path of the machine'
       return found.has(path) ? [] : [problemOf(set, path, `${path} is not in the folder`, remedy)]
@@ -142,16 +144,19 @@ const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
  * Adds the unit that writes the local files, and makes the services depend on it. A whole directory always gets one.
  */
 function withFiles(
-  set: QuadletSet,
+  set: QuadletFileSet,
   services: readonly QuadletService[],
   found: ReadonlyMap<string, LocalFile>,
 ): readonly QuadletUnit[] {
   if (set.only !== undefined && found.size === 0) return services
   // Each instance of a template gets its own files unit, so that they can run on different machines.
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
-  const writer = { name, text: `[Unit]\nDescription=Files of ${set.name}\n\n${filesService(placeOf(set), found)}` }
+  const writer = {
+    name,
+    text: `[Unit]\nDescription=Files of ${set.name}\n\n${renderFileWriterService(placeOf(set), found)}`,
+  }
   // The hash changes the unit's text when the files change, so `start --replace` restarts it and waits for it.
-  const version = `X-Files=${hashOptions(optionsOfText(writer.text))}`
+  const version = `X-Files=${hashOptions(readOptionsOrEmpty(writer.text))}`
   const users = new Set<string>()
   const units = services.map((service) => {
     // A container also restarts when the files that its image is built from change.
@@ -161,7 +166,7 @@ function withFiles(
     return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
   })
   if (set.only !== undefined) return [writer, ...units]
-  return [writer, ...units].map((unit) => withLines(unit, 'Unit', [`${folderKey}=${set.name}`]))
+  return [writer, ...units].map((unit) => withLines(unit, 'Unit', [`${sourceDirectoryKey}=${set.name}`]))
 }
 
 /** Co-locates the units: one leader gets the requirements of all, and the others follow it with `MachineOf=`. */
@@ -170,7 +175,7 @@ function colocate(
   only: string | undefined,
   cluster: ClusterUnits,
 ): readonly QuadletUnit[] {
-  const members = units.map((unit) => ({ unit, own: fleetLines(optionsOfText(unit.text)) }))
+  const members = units.map((unit) => ({ unit, own: fleetLines(readOptionsOrEmpty(unit.text)) }))
   const names = units.map(({ name }) => name)
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
@@ -179,9 +184,9 @@ function colocate(
   // target.
   const free = units
     .filter(({ path }) => only === undefined || path !== undefined)
-    .filter((unit) => !shared.includes(unit) || settingOf(cluster.get(unit.name), 'Global') !== 'true')
+    .filter((unit) => !shared.includes(unit) || unitOptionValue(cluster.get(unit.name), 'Global') !== 'true')
   const first = (free.find((unit) => shared.includes(unit)) ?? free[0])?.name ?? ''
-  const followed = settingOf(cluster.get(first), 'MachineOf') ?? ''
+  const followed = unitOptionValue(cluster.get(first), 'MachineOf') ?? ''
   const leader = names.includes(followed) ? followed : first
   return members.map(({ unit, own }) => {
     const anew = unit.name === leader || ofAll.includes('Global=true') ? ofAll : [`MachineOf=${asPeer(leader)}`]
@@ -195,7 +200,7 @@ function colocate(
 const asPeer = (unit: string): string => unit.replace('@.', '@%i.')
 
 /** A problem with a referenced path, located at the first line that mentions it. */
-function problemOf({ files }: QuadletSet, named: string, message: string, remedy: string): QuadletProblem {
+function problemOf({ files }: QuadletFileSet, named: string, message: string, remedy: string): QuadletProblem {
   const [part = named] = named.split('/')
   const file = files.find(({ text }) => text.includes(part))
   const line = (file?.text ?? '').split('\n').findIndex((each) => each.includes(part)) + 1

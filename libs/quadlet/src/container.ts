@@ -1,31 +1,31 @@
 /** `.container` → `podman run`. Rules: docs/rules/quadlet.md §2, §4. */
 
 import {
-  argumentsOf,
+  buildPodmanArguments,
   defineQuadletType,
   type FlagMapping,
-  logOptions,
-  mapKey,
-  mapKeys,
+  logFlagMappings,
+  mapKeysToFlags,
+  mapKeyToFlag,
   podmanArgs,
-  userNamespace,
+  userNamespaceMapping,
 } from './flag-mappings.ts'
 import { containerName } from './names.ts'
 import {
-  addDefault,
   addError,
+  addServiceDefault,
   addSetting,
   addWarning,
+  assignmentsSinceReset,
   hasKey,
   isTrue,
-  lastArgs,
+  lastCommandArgsOfKey,
   lastValue,
-  lines,
-  podmanLine,
   type Quadlet,
-  serviceValue,
+  renderPodmanCommand,
+  serviceSectionValue,
   setServiceValue,
-  wordValues,
+  wordsOfKey,
 } from './quadlet.ts'
 import {
   absolutePath,
@@ -38,48 +38,48 @@ import {
 
 /** In the order of podman's arguments. */
 const table: readonly FlagMapping[] = [
-  ...logOptions,
+  ...logFlagMappings,
   { keys: ['CgroupsMode'], words: cgroupsMode },
-  mapKey('text', 'Entrypoint', '--entrypoint='),
-  ...mapKeys(
+  mapKeyToFlag('text', 'Entrypoint', '--entrypoint='),
+  ...mapKeysToFlags(
     'one',
     'HostName:--hostname IP IP6 Memory PidsLimit Pull Retry RetryDelay ShmSize StopSignal StopTimeout Timezone:--tz WorkingDir:--workdir',
   ),
-  ...mapKeys('lines', 'AddHost DNS DNSOption DNSSearch GroupAdd NetworkAlias Tmpfs Ulimit'),
-  ...mapKeys('yes', 'EnvironmentHost:--env-host HttpProxy ReadOnlyTmpfs RunInit:--init'),
+  ...mapKeysToFlags('lines', 'AddHost DNS DNSOption DNSSearch GroupAdd NetworkAlias Tmpfs Ulimit'),
+  ...mapKeysToFlags('yes', 'EnvironmentHost:--env-host HttpProxy ReadOnlyTmpfs RunInit:--init'),
   networkMapping,
   { keys: ['Notify'], words: notify },
-  mapKey('if-yes', 'NoNewPrivileges', '--security-opt=no-new-privileges'),
-  mapKey('if-yes', 'SecurityLabelDisable', '--security-opt label=disable'),
-  mapKey('if-yes', 'SecurityLabelNested', '--security-opt label=nested'),
-  mapKey('one', 'SecurityLabelType', '--security-opt label=type:'),
-  mapKey('one', 'SecurityLabelFileType', '--security-opt label=filetype:'),
-  mapKey('one', 'SecurityLabelLevel', '--security-opt label=level:'),
-  mapKey('one', 'AppArmor', '--security-opt apparmor='),
+  mapKeyToFlag('if-yes', 'NoNewPrivileges', '--security-opt=no-new-privileges'),
+  mapKeyToFlag('if-yes', 'SecurityLabelDisable', '--security-opt label=disable'),
+  mapKeyToFlag('if-yes', 'SecurityLabelNested', '--security-opt label=nested'),
+  mapKeyToFlag('one', 'SecurityLabelType', '--security-opt label=type:'),
+  mapKeyToFlag('one', 'SecurityLabelFileType', '--security-opt label=filetype:'),
+  mapKeyToFlag('one', 'SecurityLabelLevel', '--security-opt label=level:'),
+  mapKeyToFlag('one', 'AppArmor', '--security-opt apparmor='),
   { keys: ['AddDevice'], words: devices },
-  mapKey('one', 'SeccompProfile', '--security-opt seccomp='),
-  mapKey('words', 'DropCapability', '--cap-drop', (_unit, name) => name.toLowerCase()),
-  mapKey('words', 'AddCapability', '--cap-add', (_unit, name) => name.toLowerCase()),
-  mapKey('words', 'Sysctl', '--sysctl'),
-  mapKey('yes', 'ReadOnly', '--read-only'),
+  mapKeyToFlag('one', 'SeccompProfile', '--security-opt seccomp='),
+  mapKeyToFlag('words', 'DropCapability', '--cap-drop', (_unit, name) => name.toLowerCase()),
+  mapKeyToFlag('words', 'AddCapability', '--cap-add', (_unit, name) => name.toLowerCase()),
+  mapKeyToFlag('words', 'Sysctl', '--sysctl'),
+  mapKeyToFlag('yes', 'ReadOnly', '--read-only'),
   {
     keys: ['VolatileTmp'],
     words: (unit) =>
       isTrue(unit, 'VolatileTmp') && !isTrue(unit, 'ReadOnly') ? ['--tmpfs', '/tmp:rw,size=512M,mode=1777'] : [],
   },
   { keys: ['User', 'Group'], words: user },
-  userNamespace,
+  userNamespaceMapping,
   volumeMapping,
-  mapKey('one', 'AutoUpdate', '--label io.containers.autoupdate='),
+  mapKeyToFlag('one', 'AutoUpdate', '--label io.containers.autoupdate='),
   { keys: ['ExposeHostPort'], words: exposedPorts },
-  mapKey('lines', 'PublishPort', '--publish'),
-  ...mapKeys('pairs', 'Annotation Environment:--env Label'),
-  mapKey('args', 'Mask', '--security-opt mask='),
-  mapKey('args', 'Unmask', '--security-opt unmask='),
-  mapKey('args', 'EnvironmentFile', '--env-file', absolutePath),
-  mapKey('args', 'Secret', '--secret'),
-  mapKey('args', 'Mount', '--mount', resolveMount),
-  ...mapKeys(
+  mapKeyToFlag('lines', 'PublishPort', '--publish'),
+  ...mapKeysToFlags('pairs', 'Annotation Environment:--env Label'),
+  mapKeyToFlag('args', 'Mask', '--security-opt mask='),
+  mapKeyToFlag('args', 'Unmask', '--security-opt unmask='),
+  mapKeyToFlag('args', 'EnvironmentFile', '--env-file', absolutePath),
+  mapKeyToFlag('args', 'Secret', '--secret'),
+  mapKeyToFlag('args', 'Mount', '--mount', resolveMount),
+  ...mapKeysToFlags(
     'one',
     'HealthCmd HealthInterval HealthOnFailure HealthLogDestination HealthMaxLogCount HealthMaxLogSize HealthRetries HealthStartPeriod HealthTimeout HealthStartupCmd HealthStartupInterval HealthStartupRetries HealthStartupSuccess HealthStartupTimeout',
   ),
@@ -87,7 +87,7 @@ const table: readonly FlagMapping[] = [
   podmanArgs,
 ]
 
-export const container = defineQuadletType({
+export const containerQuadletType = defineQuadletType({
   section: 'Container',
   suffix: '',
   table,
@@ -101,17 +101,26 @@ function write(unit: Quadlet): void {
   const source = imageOrRootfs(unit)
   checkKillMode(unit)
   addSetting(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
-  addDefault(unit, 'KillMode', 'mixed')
-  const remove = podmanLine(unit, ['rm', '-v', '-f', '-i', name])
+  addServiceDefault(unit, 'KillMode', 'mixed')
+  const remove = renderPodmanCommand(unit, ['rm', '-v', '-f', '-i', name])
   addSetting(unit, 'Service', 'ExecStop', remove)
   addSetting(unit, 'Service', 'ExecStopPost', `-${remove}`)
   addReload(unit, name)
   addSetting(unit, 'Service', 'Delegate', 'yes')
-  addNotifyType(unit)
-  addDefault(unit, 'SyslogIdentifier', '%N')
-  const options = argumentsOf(unit, table)
-  const command = ['run', '--name', name, '--replace', '--rm', ...options, ...source, ...lastArgs(unit, 'Exec')]
-  addSetting(unit, 'Service', 'ExecStart', podmanLine(unit, command))
+  addServiceTypeNotify(unit)
+  addServiceDefault(unit, 'SyslogIdentifier', '%N')
+  const options = buildPodmanArguments(unit, table)
+  const command = [
+    'run',
+    '--name',
+    name,
+    '--replace',
+    '--rm',
+    ...options,
+    ...source,
+    ...lastCommandArgsOfKey(unit, 'Exec'),
+  ]
+  addSetting(unit, 'Service', 'ExecStart', renderPodmanCommand(unit, command))
 }
 
 function imageOrRootfs(unit: Quadlet): readonly string[] {
@@ -131,14 +140,14 @@ const refuseBoth = (unit: Quadlet, one: string, other: string): void =>
 
 /** Refuses a `KillMode=` that would leave the container's processes behind. */
 export function checkKillMode(unit: Quadlet): void {
-  const mode = serviceValue(unit, 'KillMode')
+  const mode = serviceSectionValue(unit, 'KillMode')
   if (['', 'mixed', 'control-group'].includes(mode)) return
   const message = `KillMode=${mode} leaves containers behind`
   addError(unit, 'bad-value', 'KillMode', message, 'write KillMode=mixed, or remove it')
 }
 
-export function addNotifyType(unit: Quadlet): void {
-  const type = serviceValue(unit, 'Type')
+export function addServiceTypeNotify(unit: Quadlet): void {
+  const type = serviceSectionValue(unit, 'Type')
   if (type === 'oneshot') return
   if (type !== '' && type !== 'notify')
     addError(unit, 'bad-value', 'Type', `podman cannot run as Type=${type}`, 'remove the line, or write Type=oneshot')
@@ -147,12 +156,13 @@ export function addNotifyType(unit: Quadlet): void {
 }
 
 function addReload(unit: Quadlet, name: string): void {
-  const command = lastArgs(unit, 'ReloadCmd')
+  const command = lastCommandArgsOfKey(unit, 'ReloadCmd')
   const signal = lastValue(unit, 'ReloadSignal')
   if (command.length > 0 && signal !== '') refuseBoth(unit, 'ReloadCmd', 'ReloadSignal')
-  if (command.length > 0) addSetting(unit, 'Service', 'ExecReload', podmanLine(unit, ['exec', name, ...command]))
+  if (command.length > 0)
+    addSetting(unit, 'Service', 'ExecReload', renderPodmanCommand(unit, ['exec', name, ...command]))
   else if (signal !== '')
-    addSetting(unit, 'Service', 'ExecReload', podmanLine(unit, ['kill', '--signal', signal, name]))
+    addSetting(unit, 'Service', 'ExecReload', renderPodmanCommand(unit, ['kill', '--signal', signal, name]))
 }
 
 function cgroupsMode(unit: Quadlet): readonly string[] {
@@ -161,10 +171,10 @@ function cgroupsMode(unit: Quadlet): readonly string[] {
 }
 
 function notify(unit: Quadlet): readonly string[] {
-  if (serviceValue(unit, 'Type') === 'oneshot') return []
+  if (serviceSectionValue(unit, 'Type') === 'oneshot') return []
   if (lastValue(unit, 'Notify') === 'healthy' && unit.options.oldestPodman === '4.3') {
     // podman 4.3 has no `--sdnotify=healthy`, so the service polls the health check itself.
-    const check = podmanLine(unit, ['healthcheck', 'run', containerName(unit)])
+    const check = renderPodmanCommand(unit, ['healthcheck', 'run', containerName(unit)])
     const wait = 'until "$$@"; do [ $$? = 1 ] || exit 1; sleep 1; done'
     addSetting(unit, 'Service', 'ExecStartPost', `/bin/sh -c '${wait}' sh ${check}`)
     return ['--sdnotify=conmon', '-d']
@@ -174,7 +184,7 @@ function notify(unit: Quadlet): readonly string[] {
 }
 
 function devices(unit: Quadlet): readonly string[] {
-  return wordValues(unit, 'AddDevice').flatMap((device) => {
+  return wordsOfKey(unit, 'AddDevice').flatMap((device) => {
     if (!device.startsWith('-')) return ['--device', device]
     const [path = ''] = device.slice(1).split(':', 1)
     if (unit.options.hasDevice?.(path) === true) return ['--device', device.slice(1)]
@@ -193,7 +203,7 @@ function user(unit: Quadlet): readonly string[] {
 }
 
 function exposedPorts(unit: Quadlet): readonly string[] {
-  return lines(unit.own, 'ExposeHostPort').flatMap((line) => {
+  return assignmentsSinceReset(unit.own, 'ExposeHostPort').flatMap((line) => {
     const port = line.value.trim()
     if (!/^\d+(?:-\d+)?(?:\/(?:tcp|udp))?$/.test(port))
       addError(

@@ -1,44 +1,44 @@
 /** Compares new Quadlet services with the units that the cluster already has. */
-import { optionsOfText, type UnitOption } from '@cluster/unit-file'
+import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import { fileError, type QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'
 
 /** The options of the units of a cluster, by name. */
 export type ClusterUnits = ReadonlyMap<string, readonly UnitOption[]>
 
-export const settingOf = (options: readonly UnitOption[] | undefined, key: string): string | undefined =>
+export const unitOptionValue = (options: readonly UnitOption[] | undefined, key: string): string | undefined =>
   options?.findLast(({ name }) => name === key)?.value
 
 /** The [Unit] key that records the directory that a unit was submitted from. systemd ignores `X-` keys. */
-export const folderKey = 'X-Folder'
+export const sourceDirectoryKey = 'X-Folder'
 
 /** The name of the directory that a cluster unit was submitted from. */
-export const folderOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
-  settingOf(cluster.get(unit), folderKey)
+export const sourceDirectoryOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
+  unitOptionValue(cluster.get(unit), sourceDirectoryKey)
 
 /** The cluster units that were submitted from a directory, even if their files no longer exist. */
-export const unitsOfFolder = (cluster: ClusterUnits, folder: string): readonly string[] =>
-  [...cluster.keys()].filter((unit) => folderOfUnit(cluster, unit) === folder)
+export const unitsFromSourceDirectory = (cluster: ClusterUnits, folder: string): readonly string[] =>
+  [...cluster.keys()].filter((unit) => sourceDirectoryOfUnit(cluster, unit) === folder)
 
 /**
  * Reports name conflicts, changed volumes and networks, and units whose file is gone.
  *
  * @param folder the name of the submitted directory; undefined for a single file
  */
-export function problemsInCluster(
+export function checkAgainstClusterUnits(
   cluster: ClusterUnits,
   folder: string | undefined,
   services: readonly QuadletService[],
 ): readonly QuadletProblem[] {
   const ofServices = services.flatMap(({ name, path, text }): readonly QuadletProblem[] => {
-    const owner = folderOfUnit(cluster, name)
+    const owner = sourceDirectoryOfUnit(cluster, name)
     if (owner !== undefined && owner !== folder) {
       const message = `the name ${name} is taken by the folder ${owner}/`
       const remedy = `rename the file; if it is the one of that folder, call it ${owner}/${path}`
       return [fileError('duplicate-service', path, 1, message, remedy)]
     }
-    const [before, now = ''] = [cluster.get(name), optionsOfText(text)].map((options) =>
-      settingOf(options, 'ExecStart'),
+    const [before, now = ''] = [cluster.get(name), readOptionsOrEmpty(text)].map((options) =>
+      unitOptionValue(options, 'ExecStart'),
     )
     const [, thing, called] = / (volume|network) create (?:.* )?(\S+)$/.exec(now) ?? []
     if (thing === undefined || before === now || before?.endsWith(` ${called}`) !== true) return []
@@ -47,7 +47,7 @@ export function problemsInCluster(
     return [{ severity: 'warning', kind: 'not-recreated', path, line: 1, message, remedy }]
   })
   const names = new Set([`${folder}-files.service`, ...services.map(({ name }) => name)])
-  const removed = (folder === undefined ? [] : unitsOfFolder(cluster, folder))
+  const removed = (folder === undefined ? [] : unitsFromSourceDirectory(cluster, folder))
     .filter((unit) => !names.has(unit) && !names.has(unit.replace(/@.*\./, '@.')))
     .map((unit): QuadletProblem => {
       const [message, remedy] = [`${unit} is in the cluster, but its file is gone`, `fleetctl destroy ${unit}`]

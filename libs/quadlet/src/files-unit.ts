@@ -16,7 +16,7 @@ const lineBytes = 1500
  * The unit's [Service] section. Files that start with `#!` are made executable. Files that an earlier version of the
  * unit wrote are removed if they are no longer in the set; files that containers wrote are kept.
  */
-export function filesService(place: string, found: ReadonlyMap<string, LocalFile>): string {
+export function renderFileWriterService(place: string, found: ReadonlyMap<string, LocalFile>): string {
   const all = [...found].sort(([one], [other]) => (one < other ? -1 : 1))
   const texts = all.flatMap(([path, file]) => (file.kind === 'text' ? [{ path: quoted(`./${path}`), ...file }] : []))
   const folders = all.map(([path, { kind }]) => (kind === 'folder' ? `./${path}` : `./${path}`.replace(/\/[^/]*$/, '')))

@@ -1,15 +1,15 @@
 /** Building blocks for the tables that map Quadlet keys to podman arguments. */
 import {
   addError,
-  argValues,
+  assignmentsSinceReset,
+  commandArgsOfKey,
   hasKey,
   isTrue,
   keyValuePairs,
   lastValue,
-  lines,
   type Quadlet,
   type QuadletType,
-  wordValues,
+  wordsOfKey,
 } from './quadlet.ts'
 
 /** One table row: the keys that it handles, and the podman arguments that it produces. */
@@ -19,12 +19,12 @@ export type FlagMapping = { readonly keys: readonly string[]; readonly words: (u
 type ValueKind = 'one' | 'text' | 'lines' | 'words' | 'args' | 'pairs' | 'yes' | 'if-yes'
 
 /** The values of a key, for the kinds that pass each value as the argument of the flag. */
-const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, typeof wordValues>> = {
+const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, typeof wordsOfKey>> = {
   one: (unit, key) => (lastValue(unit, key) === '' ? [] : [lastValue(unit, key)]),
   text: (unit, key) => (hasKey(unit, key) ? [lastValue(unit, key)] : []),
-  lines: (unit, key) => lines(unit.own, key).map(({ value }) => value),
-  words: wordValues,
-  args: argValues,
+  lines: (unit, key) => assignmentsSinceReset(unit.own, key).map(({ value }) => value),
+  words: wordsOfKey,
+  args: commandArgsOfKey,
   pairs: keyValuePairs,
 }
 
@@ -36,7 +36,7 @@ function option(flag: string, value: string): readonly string[] {
 }
 
 /** Builds the row of one key. @param convert turns each value into the argument that podman gets */
-export const mapKey = (
+export const mapKeyToFlag = (
   kind: ValueKind,
   key: string,
   flag: string,
@@ -51,15 +51,15 @@ export const mapKey = (
 })
 
 /** Builds several rows of one kind. `ShmSize` maps to `--shm-size`; `Timezone:--tz` names its flag explicitly. */
-export const mapKeys = (kind: ValueKind, table: string): readonly FlagMapping[] =>
+export const mapKeysToFlags = (kind: ValueKind, table: string): readonly FlagMapping[] =>
   table.split(' ').map((entry) => {
     const [key = '', flag = `--${dashed(key)}`] = entry.split(':')
-    return mapKey(kind, key, flag)
+    return mapKeyToFlag(kind, key, flag)
   })
 
 const dashed = (key: string): string => key.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase()
 
-export const argumentsOf = (unit: Quadlet, table: readonly FlagMapping[]): readonly string[] =>
+export const buildPodmanArguments = (unit: Quadlet, table: readonly FlagMapping[]): readonly string[] =>
   table.flatMap((one) => one.words(unit))
 
 type Definition = Omit<QuadletType, 'keys'> & { readonly table: readonly FlagMapping[]; readonly further: string }
@@ -70,22 +70,25 @@ export const defineQuadletType = ({ table, further, ...type }: Definition): Quad
   keys: new Set([...table.flatMap(({ keys }) => keys), ...further.split(' ')]),
 })
 
-export const logOptions: readonly FlagMapping[] = [...mapKeys('text', 'LogDriver'), ...mapKeys('words', 'LogOpt')]
+export const logFlagMappings: readonly FlagMapping[] = [
+  ...mapKeysToFlags('text', 'LogDriver'),
+  ...mapKeysToFlags('words', 'LogOpt'),
+]
 
-export const podmanArgs: FlagMapping = { keys: ['PodmanArgs'], words: (unit) => argValues(unit, 'PodmanArgs') }
+export const podmanArgs: FlagMapping = { keys: ['PodmanArgs'], words: (unit) => commandArgsOfKey(unit, 'PodmanArgs') }
 
 const mappings = [
-  ...mapKeys('one', 'UserNS:--userns'),
-  ...mapKeys('words', 'UIDMap:--uidmap GIDMap:--gidmap'),
-  ...mapKeys('one', 'SubUIDMap:--subuidname SubGIDMap:--subgidname'),
+  ...mapKeysToFlags('one', 'UserNS:--userns'),
+  ...mapKeysToFlags('words', 'UIDMap:--uidmap GIDMap:--gidmap'),
+  ...mapKeysToFlags('one', 'SubUIDMap:--subuidname SubGIDMap:--subgidname'),
 ]
 const remapKeys = ['RemapUsers', 'RemapUid', 'RemapGid', 'RemapUidSize']
 
 /** The user namespace arguments, from `UserNS=` and the maps or from the deprecated `Remap…=` keys. */
-export const userNamespace: FlagMapping = {
+export const userNamespaceMapping: FlagMapping = {
   keys: [...mappings.flatMap(({ keys }) => keys), ...remapKeys],
   words: (unit) => {
-    const given = argumentsOf(unit, mappings)
+    const given = buildPodmanArguments(unit, mappings)
     if (given.length === 0) return remapped(unit)
     const old = remapKeys.slice(0, 3).find((key) => hasKey(unit, key))
     if (old !== undefined)
@@ -96,8 +99,8 @@ export const userNamespace: FlagMapping = {
 
 function remapped(unit: Quadlet): readonly string[] {
   const mode = lastValue(unit, 'RemapUsers')
-  const uids = wordValues(unit, 'RemapUid')
-  const gids = wordValues(unit, 'RemapGid')
+  const uids = wordsOfKey(unit, 'RemapUid')
+  const gids = wordsOfKey(unit, 'RemapGid')
   const size = lastValue(unit, 'RemapUidSize')
   const userns = (options: readonly string[]): readonly string[] => [
     '--userns',

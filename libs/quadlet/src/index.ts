@@ -7,12 +7,12 @@
  */
 export {
   buildClusterUnits,
-  type QuadletSet,
+  type QuadletFileSet,
   type QuadletUnit,
-  type TranslatedSet,
+  type TranslatedQuadletSet,
   translateQuadletSet,
 } from './cluster-units.ts'
-export { type ClusterUnits, folderOfUnit, unitsOfFolder } from './existing-units.ts'
+export { type ClusterUnits, sourceDirectoryOfUnit, unitsFromSourceDirectory } from './existing-units.ts'
 export type { LocalFile } from './files-unit.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
 export type { TranslateOptions } from './quadlet.ts'

@@ -19,7 +19,7 @@ export function serviceName(unit: Quadlet): string {
 }
 
 /** The value of `key`, or a default such as `systemd-data`, which differs for each instance of a template. */
-export function resourceName(unit: Quadlet, key: string): string {
+export function podmanResourceName(unit: Quadlet, key: string): string {
   const base = baseName(unit.name)
   return lastValue(unit, key) || `systemd-${base.endsWith('@') ? `${base.slice(0, -1)}-%i` : base.replace('@', '-')}`
 }

@@ -1,44 +1,44 @@
 /** The types of Quadlet files, by extension. Rules: docs/rules/quadlet.md §1, §2, §5. */
-import { addNotifyType, checkKillMode, container, startsWithPod } from './container.ts'
+import { addServiceTypeNotify, checkKillMode, containerQuadletType, startsWithPod } from './container.ts'
 import {
-  argumentsOf,
+  buildPodmanArguments,
   defineQuadletType,
   type FlagMapping,
-  logOptions,
-  mapKey,
-  mapKeys,
+  logFlagMappings,
+  mapKeysToFlags,
+  mapKeyToFlag,
   podmanArgs,
-  userNamespace,
+  userNamespaceMapping,
 } from './flag-mappings.ts'
-import { podName, resourceName, serviceName } from './names.ts'
+import { podmanResourceName, podName, serviceName } from './names.ts'
 import {
-  addDefault,
   addError,
+  addServiceDefault,
   addSetting,
   addWarning,
   hasKey,
   isTrue,
   lastValue,
-  podmanLine,
   type Quadlet,
   type QuadletType,
   quoteWord,
-  serviceValue,
+  renderPodmanCommand,
+  serviceSectionValue,
   setServiceValue,
-  wordValues,
+  wordsOfKey,
 } from './quadlet.ts'
-import { absolutePath, folderOf, networkMapping, resolveImage, volumeMapping } from './references.ts'
+import { absolutePath, networkMapping, quadletFileDirectory, resolveImage, volumeMapping } from './references.ts'
 
 /** Writes a oneshot service that runs one command. */
 function writeOneshot(unit: Quadlet, start: string): void {
   addSetting(unit, 'Service', 'ExecStart', start)
-  addDefault(unit, 'SyslogIdentifier', '%N')
-  addDefault(unit, 'Type', 'oneshot')
+  addServiceDefault(unit, 'SyslogIdentifier', '%N')
+  addServiceDefault(unit, 'Type', 'oneshot')
 }
 
 function writeRemainingOneshot(unit: Quadlet, start: string): void {
   writeOneshot(unit, start)
-  addDefault(unit, 'RemainAfterExit', 'yes')
+  addServiceDefault(unit, 'RemainAfterExit', 'yes')
 }
 
 /**
@@ -47,9 +47,9 @@ function writeRemainingOneshot(unit: Quadlet, start: string): void {
  */
 function create(unit: Quadlet, thing: 'volume' | 'network', table: readonly FlagMapping[], name: string): void {
   const isOld = unit.options.oldestPodman === '4.3'
-  const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...argumentsOf(unit, table), name]
-  writeRemainingOneshot(unit, `${isOld ? '-' : ''}${podmanLine(unit, command)}`)
-  if (isOld) addSetting(unit, 'Service', 'ExecStartPost', podmanLine(unit, [thing, 'exists', name]))
+  const command = [thing, 'create', ...(isOld ? [] : ['--ignore']), ...buildPodmanArguments(unit, table), name]
+  writeRemainingOneshot(unit, `${isOld ? '-' : ''}${renderPodmanCommand(unit, command)}`)
+  if (isOld) addSetting(unit, 'Service', 'ExecStartPost', renderPodmanCommand(unit, [thing, 'exists', name]))
 }
 
 /** The value of a required key. Reports an error if it is missing. */
@@ -60,15 +60,15 @@ function required(unit: Quadlet, key: string): string {
 }
 
 const podTable: readonly FlagMapping[] = [
-  mapKey('one', 'ExitPolicy', '--exit-policy'),
-  userNamespace,
-  mapKey('lines', 'PublishPort', '--publish'),
-  mapKey('pairs', 'Label', '--label'),
+  mapKeyToFlag('one', 'ExitPolicy', '--exit-policy'),
+  userNamespaceMapping,
+  mapKeyToFlag('lines', 'PublishPort', '--publish'),
+  mapKeyToFlag('pairs', 'Label', '--label'),
   networkMapping,
-  ...mapKeys('one', 'IP IP6 ShmSize'),
-  ...mapKeys('lines', 'AddHost DNS DNSOption DNSSearch'),
-  mapKey('one', 'HostName', '--hostname'),
-  mapKey('lines', 'NetworkAlias', '--network-alias'),
+  ...mapKeysToFlags('one', 'IP IP6 ShmSize'),
+  ...mapKeysToFlags('lines', 'AddHost DNS DNSOption DNSSearch'),
+  mapKeyToFlag('one', 'HostName', '--hostname'),
+  mapKeyToFlag('lines', 'NetworkAlias', '--network-alias'),
   volumeMapping,
 ]
 
@@ -86,16 +86,16 @@ const pod = defineQuadletType({
         addSetting(unit, 'Unit', 'Before', serviceName(member))
       }
     const service = (key: string, command: readonly string[]): void =>
-      addSetting(unit, 'Service', key, podmanLine(unit, ['pod', ...command]))
-    addDefault(unit, 'SyslogIdentifier', '%N')
+      addSetting(unit, 'Service', key, renderPodmanCommand(unit, ['pod', ...command]))
+    addServiceDefault(unit, 'SyslogIdentifier', '%N')
     service('ExecStart', ['start', name])
     service('ExecStop', ['stop', '--ignore', `--time=${lastValue(unit, 'StopTimeout') || '10'}`, name])
     service('ExecStopPost', ['rm', '--ignore', '--force', name])
     const options = [
       ...(lastValue(unit, 'ExitPolicy') === '' ? ['--exit-policy', 'stop'] : []),
-      ...argumentsOf(unit, podTable),
+      ...buildPodmanArguments(unit, podTable),
       ...['--infra-name', `${name}-infra`, '--name', name],
-      ...argumentsOf(unit, [podmanArgs]),
+      ...buildPodmanArguments(unit, [podmanArgs]),
     ]
     service('ExecStartPre', ['create', '--infra-conmon-pidfile=%t/%N.pid', '--replace', ...options])
     addSetting(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
@@ -106,9 +106,9 @@ const pod = defineQuadletType({
 })
 
 const volumeTable: readonly FlagMapping[] = [
-  mapKey('one', 'Driver', '--driver'),
+  mapKeyToFlag('one', 'Driver', '--driver'),
   { keys: ['Copy', 'Device', 'Group', 'Image', 'Options', 'Type', 'User'], words: volumeOptions },
-  mapKey('pairs', 'Label', '--label'),
+  mapKeyToFlag('pairs', 'Label', '--label'),
   podmanArgs,
 ]
 
@@ -117,8 +117,8 @@ const volume = defineQuadletType({
   suffix: '-volume',
   table: volumeTable,
   further: 'VolumeName',
-  resource: (unit) => resourceName(unit, 'VolumeName'),
-  write: (unit) => create(unit, 'volume', volumeTable, resourceName(unit, 'VolumeName')),
+  resource: (unit) => podmanResourceName(unit, 'VolumeName'),
+  write: (unit) => create(unit, 'volume', volumeTable, podmanResourceName(unit, 'VolumeName')),
 })
 
 function volumeOptions(unit: Quadlet): readonly string[] {
@@ -152,11 +152,11 @@ function idNumber(unit: Quadlet, key: string): number {
 }
 
 const networkTable: readonly FlagMapping[] = [
-  ...mapKeys('yes', 'DisableDNS IPv6:--ipv6 Internal'),
-  ...mapKeys('one', 'Driver IPAMDriver InterfaceName'),
-  mapKey('lines', 'DNS', '--dns'),
+  ...mapKeysToFlags('yes', 'DisableDNS IPv6:--ipv6 Internal'),
+  ...mapKeysToFlags('one', 'Driver IPAMDriver InterfaceName'),
+  mapKeyToFlag('lines', 'DNS', '--dns'),
   { keys: ['Gateway', 'IPRange', 'Subnet'], words: subnets },
-  ...mapKeys('pairs', 'Label Options:--opt'),
+  ...mapKeysToFlags('pairs', 'Label Options:--opt'),
   podmanArgs,
 ]
 
@@ -165,17 +165,17 @@ const network = defineQuadletType({
   suffix: '-network',
   table: networkTable,
   further: 'NetworkDeleteOnStop NetworkName',
-  resource: (unit) => resourceName(unit, 'NetworkName'),
+  resource: (unit) => podmanResourceName(unit, 'NetworkName'),
   write: (unit) => {
-    const name = resourceName(unit, 'NetworkName')
+    const name = podmanResourceName(unit, 'NetworkName')
     if (isTrue(unit, 'NetworkDeleteOnStop'))
-      addSetting(unit, 'Service', 'ExecStopPost', podmanLine(unit, ['network', 'rm', name]))
+      addSetting(unit, 'Service', 'ExecStopPost', renderPodmanCommand(unit, ['network', 'rm', name]))
     create(unit, 'network', networkTable, name)
   },
 })
 
 function subnets(unit: Quadlet): readonly string[] {
-  const [all, gateways, ranges] = [wordValues(unit, 'Subnet'), wordValues(unit, 'Gateway'), wordValues(unit, 'IPRange')]
+  const [all, gateways, ranges] = [wordsOfKey(unit, 'Subnet'), wordsOfKey(unit, 'Gateway'), wordsOfKey(unit, 'IPRange')]
   for (const [key, { length }] of Object.entries({ Gateway: gateways, IPRange: ranges }))
     if (length > all.length)
       addError(unit, 'missing-key', key, `there are more ${key}= than Subnet=`, `add the Subnet= of each ${key}=`)
@@ -187,16 +187,16 @@ function subnets(unit: Quadlet): readonly string[] {
 }
 
 const kubeTable: readonly FlagMapping[] = [
-  mapKey('one', 'ExitCodePropagation', '--service-exit-code-propagation='),
-  ...logOptions,
-  userNamespace,
+  mapKeyToFlag('one', 'ExitCodePropagation', '--service-exit-code-propagation='),
+  ...logFlagMappings,
+  userNamespaceMapping,
   networkMapping,
-  mapKey('words', 'AutoUpdate', '--annotation=', (_unit, value) => {
+  mapKeyToFlag('words', 'AutoUpdate', '--annotation=', (_unit, value) => {
     const slash = value.indexOf('/')
     return `io.containers.autoupdate${slash === -1 ? '' : `/${value.slice(0, slash)}`}=${value.slice(slash + 1)}`
   }),
-  mapKey('words', 'ConfigMap', '--configmap', absolutePath),
-  mapKey('lines', 'PublishPort', '--publish'),
+  mapKeyToFlag('words', 'ConfigMap', '--configmap', absolutePath),
+  mapKeyToFlag('lines', 'PublishPort', '--publish'),
   podmanArgs,
 ]
 
@@ -208,16 +208,16 @@ const kube = defineQuadletType({
   resource: () => '',
   write: (unit) => {
     required(unit, 'Yaml')
-    const files = wordValues(unit, 'Yaml').map((path) => absolutePath(unit, path))
+    const files = wordsOfKey(unit, 'Yaml').map((path) => absolutePath(unit, path))
     checkKillMode(unit)
-    addDefault(unit, 'KillMode', 'mixed')
+    addServiceDefault(unit, 'KillMode', 'mixed')
     addSetting(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
-    addNotifyType(unit)
-    addDefault(unit, 'SyslogIdentifier', '%N')
-    const play = ['play', '--replace', '--service-container=true', ...argumentsOf(unit, kubeTable), ...files]
-    addSetting(unit, 'Service', 'ExecStart', podmanLine(unit, ['kube', ...play]))
-    const force = argumentsOf(unit, mapKeys('yes', 'KubeDownForce:--force'))
-    addSetting(unit, 'Service', 'ExecStopPost', podmanLine(unit, ['kube', 'down', ...force, ...files]))
+    addServiceTypeNotify(unit)
+    addServiceDefault(unit, 'SyslogIdentifier', '%N')
+    const play = ['play', '--replace', '--service-container=true', ...buildPodmanArguments(unit, kubeTable), ...files]
+    addSetting(unit, 'Service', 'ExecStart', renderPodmanCommand(unit, ['kube', ...play]))
+    const force = buildPodmanArguments(unit, mapKeysToFlags('yes', 'KubeDownForce:--force'))
+    addSetting(unit, 'Service', 'ExecStopPost', renderPodmanCommand(unit, ['kube', 'down', ...force, ...files]))
     const choice = lastValue(unit, 'SetWorkingDirectory').toLowerCase()
     if (choice === 'yaml' && files.length > 1)
       addError(
@@ -230,13 +230,17 @@ const kube = defineQuadletType({
     else if (!['', 'yaml', 'unit'].includes(choice))
       addError(unit, 'bad-value', 'SetWorkingDirectory', `${choice} is neither yaml nor unit`, 'write yaml or unit')
     else if (choice !== '')
-      addDefault(unit, 'WorkingDirectory', folderOf(choice === 'yaml' ? (files[0] ?? '') : unit.path))
+      addServiceDefault(
+        unit,
+        'WorkingDirectory',
+        quadletFileDirectory(choice === 'yaml' ? (files[0] ?? '') : unit.path),
+      )
   },
 })
 
 const imageTable: readonly FlagMapping[] = [
-  ...mapKeys('one', 'Arch AuthFile:--authfile CertDir Creds DecryptionKey OS Policy Retry RetryDelay Variant'),
-  ...mapKeys('yes', 'AllTags TLSVerify'),
+  ...mapKeysToFlags('one', 'Arch AuthFile:--authfile CertDir Creds DecryptionKey OS Policy Retry RetryDelay Variant'),
+  ...mapKeysToFlags('yes', 'AllTags TLSVerify'),
   podmanArgs,
 ]
 
@@ -250,14 +254,14 @@ const imageType = defineQuadletType({
     required(unit, 'Image')
     writeRemainingOneshot(
       unit,
-      podmanLine(unit, ['image', 'pull', ...argumentsOf(unit, imageTable), resolveImage(unit)]),
+      renderPodmanCommand(unit, ['image', 'pull', ...buildPodmanArguments(unit, imageTable), resolveImage(unit)]),
     )
   },
 })
 
 const artifactTable: readonly FlagMapping[] = [
-  ...mapKeys('one', 'AuthFile:--authfile CertDir Creds DecryptionKey Retry RetryDelay'),
-  ...mapKeys('yes', 'Quiet TLSVerify'),
+  ...mapKeysToFlags('one', 'AuthFile:--authfile CertDir Creds DecryptionKey Retry RetryDelay'),
+  ...mapKeysToFlags('yes', 'Quiet TLSVerify'),
   podmanArgs,
 ]
 
@@ -269,20 +273,23 @@ const artifact = defineQuadletType({
   resource: (unit) => lastValue(unit, 'Artifact'),
   write: (unit) => {
     const name = required(unit, 'Artifact')
-    writeRemainingOneshot(unit, podmanLine(unit, ['artifact', 'pull', ...argumentsOf(unit, artifactTable), name]))
+    writeRemainingOneshot(
+      unit,
+      renderPodmanCommand(unit, ['artifact', 'pull', ...buildPodmanArguments(unit, artifactTable), name]),
+    )
   },
 })
 
 const buildTable: readonly FlagMapping[] = [
-  mapKey('one', 'Pull', '--pull='),
-  ...mapKeys('one', 'Arch AuthFile:--authfile IgnoreFile:--ignorefile Retry RetryDelay Target Variant'),
-  ...mapKeys('yes', 'ForceRM TLSVerify'),
-  ...mapKeys('lines', 'DNS DNSOption DNSSearch GroupAdd ImageTag:--tag'),
-  ...mapKeys('pairs', 'Annotation BuildArg Environment:--env Label'),
+  mapKeyToFlag('one', 'Pull', '--pull='),
+  ...mapKeysToFlags('one', 'Arch AuthFile:--authfile IgnoreFile:--ignorefile Retry RetryDelay Target Variant'),
+  ...mapKeysToFlags('yes', 'ForceRM TLSVerify'),
+  ...mapKeysToFlags('lines', 'DNS DNSOption DNSSearch GroupAdd ImageTag:--tag'),
+  ...mapKeysToFlags('pairs', 'Annotation BuildArg Environment:--env Label'),
   networkMapping,
-  mapKey('args', 'Secret', '--secret'),
+  mapKeyToFlag('args', 'Secret', '--secret'),
   volumeMapping,
-  mapKey('one', 'File', '--file'),
+  mapKeyToFlag('one', 'File', '--file'),
   podmanArgs,
 ]
 
@@ -295,7 +302,7 @@ const build = defineQuadletType({
   write: (unit) => {
     required(unit, 'ImageTag')
     const context = buildContext(unit)
-    writeOneshot(unit, podmanLine(unit, ['build', ...argumentsOf(unit, buildTable), ...context]))
+    writeOneshot(unit, renderPodmanCommand(unit, ['build', ...buildPodmanArguments(unit, buildTable), ...context]))
   },
 })
 
@@ -307,9 +314,13 @@ function buildContext(unit: Quadlet): readonly string[] {
   if (isAddress(choice) || choice.startsWith('/')) return [choice]
   const isKeyword = /^(?:file|unit)$/i.test(choice)
   if (choice !== '')
-    addDefault(unit, 'WorkingDirectory', folderOf(/^file$/i.test(choice) ? absolutePath(unit, file) : unit.path))
+    addServiceDefault(
+      unit,
+      'WorkingDirectory',
+      quadletFileDirectory(/^file$/i.test(choice) ? absolutePath(unit, file) : unit.path),
+    )
   if (choice !== '' && !isKeyword) return [choice]
-  const folder = serviceValue(unit, 'WorkingDirectory')
+  const folder = serviceSectionValue(unit, 'WorkingDirectory')
   if (file.startsWith('/') || isAddress(file)) return []
   if (folder !== '') return [folder]
   const message = file === '' ? '[Build] has neither File= nor SetWorkingDirectory=' : `File=${file} has no folder`
@@ -318,6 +329,6 @@ function buildContext(unit: Quadlet): readonly string[] {
 }
 
 /** All types, by the extension of their files. */
-export const unitTypes: ReadonlyMap<string, QuadletType> = new Map(
-  Object.entries({ artifact, build, container, image: imageType, kube, network, pod, volume }),
+export const quadletTypesByExtension: ReadonlyMap<string, QuadletType> = new Map(
+  Object.entries({ artifact, build, container: containerQuadletType, image: imageType, kube, network, pod, volume }),
 )

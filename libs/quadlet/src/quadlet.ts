@@ -56,7 +56,7 @@ const assignments = (section: Section | undefined, key: string): readonly Line[]
 export const hasKey = (unit: Quadlet, key: string): boolean => assignments(unit.own, key).length > 0
 
 /** The assignments since the last empty one. */
-export function lines(section: Section | undefined, key: string): readonly Line[] {
+export function assignmentsSinceReset(section: Section | undefined, key: string): readonly Line[] {
   const found = assignments(section, key)
   return found.slice(found.findLastIndex(({ value }) => value === '') + 1)
 }
@@ -65,23 +65,25 @@ export function lines(section: Section | undefined, key: string): readonly Line[
 export const lastValue = (unit: Quadlet, key: string): string => last(unit.own, key)
 
 /** The last value of a key in `[Service]`, without surrounding quotes. */
-export const serviceValue = (unit: Quadlet, key: string): string => last(findSection(unit.sections, 'Service'), key)
+export const serviceSectionValue = (unit: Quadlet, key: string): string =>
+  last(findSection(unit.sections, 'Service'), key)
 
 function last(section: Section | undefined, key: string): string {
   const value = assignments(section, key).at(-1)?.value.trimEnd() ?? ''
   return /^"(.*)"$/s.exec(value)?.[1] ?? value
 }
 
-export const wordsIn = ({ value }: Line): readonly string[] =>
+export const splitAssignmentWords = ({ value }: Line): readonly string[] =>
   valueOr(splitWords(value, { quotes: 'undone', escapes: 'kept', openQuote: 'allow' }), [])
 
-export const wordValues = (unit: Quadlet, key: string): readonly string[] => lines(unit.own, key).flatMap(wordsIn)
+export const wordsOfKey = (unit: Quadlet, key: string): readonly string[] =>
+  assignmentsSinceReset(unit.own, key).flatMap(splitAssignmentWords)
 
-export const argValues = (unit: Quadlet, key: string): readonly string[] =>
-  lines(unit.own, key).flatMap((line) => argsOf(unit, line))
+export const commandArgsOfKey = (unit: Quadlet, key: string): readonly string[] =>
+  assignmentsSinceReset(unit.own, key).flatMap((line) => argsOf(unit, line))
 
 /** The arguments of the last assignment only, as for `Exec=`. */
-export const lastArgs = (unit: Quadlet, key: string): readonly string[] =>
+export const lastCommandArgsOfKey = (unit: Quadlet, key: string): readonly string[] =>
   assignments(unit.own, key)
     .slice(-1)
     .flatMap((line) => argsOf(unit, line))
@@ -96,7 +98,7 @@ function argsOf(unit: Quadlet, line: Line): readonly string[] {
 
 /** The `NAME=VALUE` and `NAME` items of a key, sorted by name. The last item of a name wins. */
 export function keyValuePairs(unit: Quadlet, key: string): readonly string[] {
-  const byName = new Map(argValues(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
+  const byName = new Map(commandArgsOfKey(unit, key).map((pair) => [pair.split('=', 1)[0] ?? '', pair]))
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
 }
 
@@ -138,8 +140,8 @@ export const addSetting = (unit: Quadlet, section: 'Unit' | 'Service', key: stri
 }
 
 /** Adds an assignment to `[Service]` if the file has none. */
-export const addDefault = (unit: Quadlet, key: string, value: string): void => {
-  if (serviceValue(unit, key) === '') addSetting(unit, 'Service', key, value)
+export const addServiceDefault = (unit: Quadlet, key: string, value: string): void => {
+  if (serviceSectionValue(unit, key) === '') addSetting(unit, 'Service', key, value)
 }
 
 /** Sets a value in `[Service]`, replacing the last assignment in place if there is one. */
@@ -172,11 +174,11 @@ export const quoteWord = (word: string): string =>
 const hexEscape = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
 
 /** Renders a podman command line, including the file's global options. */
-export const podmanLine = (unit: Quadlet, command: readonly string[]): string =>
+export const renderPodmanCommand = (unit: Quadlet, command: readonly string[]): string =>
   [
     unit.options.podman ?? '/usr/bin/podman',
-    ...lines(unit.own, 'ContainersConfModule').map(({ value }) => `--module=${value}`),
-    ...argValues(unit, 'GlobalArgs'),
+    ...assignmentsSinceReset(unit.own, 'ContainersConfModule').map(({ value }) => `--module=${value}`),
+    ...commandArgsOfKey(unit, 'GlobalArgs'),
     ...command,
   ]
     .map(quoteWord)

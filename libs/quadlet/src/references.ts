@@ -2,7 +2,15 @@
 
 import type { FlagMapping } from './flag-mappings.ts'
 import { serviceName } from './names.ts'
-import { addError, addSetting, addWarning, lastValue, lines, type Quadlet, quoteWord } from './quadlet.ts'
+import {
+  addError,
+  addSetting,
+  addWarning,
+  assignmentsSinceReset,
+  lastValue,
+  type Quadlet,
+  quoteWord,
+} from './quadlet.ts'
 import type { Line } from './sections.ts'
 
 /** Resolves a reference to another Quadlet file and adds a dependency on its service. */
@@ -27,7 +35,7 @@ export function resolveReference(
 export function absolutePath(unit: Quadlet, path: string): string {
   if (/^[/%]/.test(path)) return path
   const parts: string[] = []
-  for (const part of `${folderOf(unit.path)}/${path}`.split('/')) {
+  for (const part of `${quadletFileDirectory(unit.path)}/${path}`.split('/')) {
     if (part === '..') parts.pop()
     else if (part !== '' && part !== '.') parts.push(part)
   }
@@ -35,7 +43,7 @@ export function absolutePath(unit: Quadlet, path: string): string {
 }
 
 /** The directory of a file. A relative path is taken to be below podman's /etc/containers/systemd. */
-export const folderOf = (path: string): string =>
+export const quadletFileDirectory = (path: string): string =>
   (path.startsWith('/') ? path : `/etc/containers/systemd/${path}`).replace(/\/[^/]*$/, '') || '/'
 
 /** The source of a volume or mount. */
@@ -50,7 +58,7 @@ function storageSource(unit: Quadlet, at: string | Line, written: string, types:
 export const volumeMapping: FlagMapping = {
   keys: ['Volume'],
   words: (unit) =>
-    lines(unit.own, 'Volume').flatMap((line) => {
+    assignmentsSinceReset(unit.own, 'Volume').flatMap((line) => {
       const colon = line.value.indexOf(':')
       const source = colon > 0 ? storageSource(unit, line, line.value.slice(0, colon), /\.volume$/) : ''
       return ['-v', source === '' ? line.value.slice(colon + 1) : `${source}${line.value.slice(colon)}`]
@@ -79,7 +87,7 @@ export function resolveMount(unit: Quadlet, value: string): string {
 
 export const networkMapping: FlagMapping = {
   keys: ['Network'],
-  words: (unit) => lines(unit.own, 'Network').flatMap((line) => network(unit, line)),
+  words: (unit) => assignmentsSinceReset(unit.own, 'Network').flatMap((line) => network(unit, line)),
 }
 
 function network(unit: Quadlet, line: Line): readonly string[] {

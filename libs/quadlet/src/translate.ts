@@ -8,14 +8,14 @@ import {
   addProblem,
   addSetting,
   addWarning,
-  lines,
+  assignmentsSinceReset,
   type Quadlet,
   type QuadletType,
-  serviceValue,
+  serviceSectionValue,
+  splitAssignmentWords,
   type TranslateOptions,
-  wordsIn,
 } from './quadlet.ts'
-import { unitTypes } from './quadlet-types.ts'
+import { quadletTypesByExtension } from './quadlet-types.ts'
 import { ensureSection, findSection, readSections, renameSection, renderSections, type Section } from './sections.ts'
 
 /** A Quadlet file or drop-in. */
@@ -51,7 +51,7 @@ export const isQuadletFile = (path: string): boolean => unitTypeOf(path) !== und
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 const unitTypeOf = (path: string): QuadletType | undefined => {
   const name = nameOf(path)
-  return name.includes('.') ? unitTypes.get(name.slice(name.lastIndexOf('.') + 1)) : undefined
+  return name.includes('.') ? quadletTypesByExtension.get(name.slice(name.lastIndexOf('.') + 1)) : undefined
 }
 
 /**
@@ -141,7 +141,7 @@ function writeService(unit: Quadlet): void {
   refuseUnknownKeys(unit, findSection(unit.sections, 'Quadlet'), ['DefaultDependencies'])
   for (const name of [unit.type.section, 'Quadlet']) renameSection(unit.sections, name, `X-${name}`)
   for (const key of ['User', 'Group', 'DynamicUser']) {
-    if (serviceValue(unit, key) === '') continue
+    if (serviceSectionValue(unit, key) === '') continue
     const message = `podman does not support ${key}= in [Service]`
     addWarning(unit, 'unsupported-key', key, message, `use User= of [${unit.type.section}]`)
   }
@@ -168,7 +168,9 @@ function translateDependencies(unit: Quadlet): void {
   const section = findSection(unit.sections, 'Unit')
   if (section === undefined) return
   for (const key of dependencyKeys.split(' ')) {
-    const names = lines(section, key).flatMap((line) => wordsIn(line).map((name) => ({ name, line })))
+    const names = assignmentsSinceReset(section, key).flatMap((line) =>
+      splitAssignmentWords(line).map((name) => ({ name, line })),
+    )
     if (!names.some(({ name }) => isQuadletFile(name))) continue
     const translated = names.map(({ name, line }) => {
       const found = unit.all.get(name)

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { translateQuadlet } from '../src/index.ts'
-import { unitTypes } from '../src/quadlet-types.ts'
+import { quadletTypesByExtension } from '../src/quadlet-types.ts'
 import { readSections, renderSections, type Section } from '../src/sections.ts'
 
-const extensions = [...unitTypes.keys()]
-const keys = [...unitTypes.values()].flatMap((type) => [...type.keys])
+const extensions = [...quadletTypesByExtension.keys()]
+const keys = [...quadletTypesByExtension.values()].flatMap((type) => [...type.keys])
 const value = fc.oneof(
   fc.string({ unit: 'binary' }),
   fc.constantFrom(
@@ -24,7 +24,11 @@ const line = fc.oneof(
   { weight: 6, arbitrary: fc.tuple(fc.constantFrom(...keys), value).map(([key, text]) => `${key}=${text}`) },
   {
     weight: 2,
-    arbitrary: fc.constantFrom(...[...unitTypes.values()].map(({ section }) => `[${section}]`), '[Unit]', '[Service]'),
+    arbitrary: fc.constantFrom(
+      ...[...quadletTypesByExtension.values()].map(({ section }) => `[${section}]`),
+      '[Unit]',
+      '[Service]',
+    ),
   },
   { weight: 1, arbitrary: value },
 )
@@ -32,7 +36,7 @@ const text = fc.array(line, { maxLength: 12 }).map((lines) => lines.join('\n'))
 const name = fc.tuple(fc.constantFrom('a', 'a@', 'a@1', 'b-c', ''), fc.constantFrom(...extensions))
 const file = fc.tuple(name, text, fc.boolean()).map(([[base, extension], body, isDropIn]) => ({
   path: `${base}.${extension}${isDropIn ? '.d/1.conf' : ''}`,
-  text: isDropIn ? body : `[${unitTypes.get(extension)?.section}]\n${body}`,
+  text: isDropIn ? body : `[${quadletTypesByExtension.get(extension)?.section}]\n${body}`,
 }))
 
 it('no set of files throws; each file has a service or an error', () => {

@@ -2,16 +2,16 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { optionsOfText } from '@cluster/unit-file'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { expect, it, onTestFinished } from 'vitest'
-import { filesService } from '../src/files-unit.ts'
+import { renderFileWriterService } from '../src/files-unit.ts'
 
 it('containers: writes files of any name and size, removes deleted ones, and keeps container data', () => {
   const folder = mkdtempSync(`${tmpdir()}/files-unit-`)
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const bring = (files: Readonly<Record<string, string>>): void => {
     const found = new Map(Object.entries(files).map(([path, text]) => [path, { kind: 'text', text } as const]))
-    const lines = optionsOfText(filesService(`${folder}/shop`, found)).filter(
+    const lines = readOptionsOrEmpty(renderFileWriterService(`${folder}/shop`, found)).filter(
       ({ name }) => name === 'StandardInputData',
     )
     execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(lines.map(({ value }) => Buffer.from(value, 'base64'))) })

@@ -42,9 +42,9 @@ export type ConfigurationChange = {
 }
 
 /** Why a membership change is invalid. */
-export type RefusedChange = 'several-voters' | 'no-voter-left' | 'still-joint' | 'not-joint' | 'no-voters-yet'
+export type InvalidChangeReason = 'several-voters' | 'no-voter-left' | 'still-joint' | 'not-joint' | 'no-voters-yet'
 
-export type ChangeStep =
+export type ConfigurationChangeKind =
   | { readonly kind: 'simple' }
   | { readonly kind: 'enter-joint'; readonly autoLeave: boolean }
   | { readonly kind: 'leave-joint' }
@@ -66,7 +66,7 @@ export const membersOf = ({ voters, outgoing, learners }: Configuration): readon
   sorted(new Set([...voters, ...outgoing, ...learners]))
 
 /** Classifies a change: simple, entering a joint configuration, or leaving one. */
-export function classifyChange({ changes, transition = 'auto' }: ConfigurationChange): ChangeStep {
+export function classifyChange({ changes, transition = 'auto' }: ConfigurationChange): ConfigurationChangeKind {
   if (transition !== 'auto') return { kind: 'enter-joint', autoLeave: transition === 'implicit' }
   if (changes.length === 0) return { kind: 'leave-joint' }
   return changes.length === 1 ? { kind: 'simple' } : { kind: 'enter-joint', autoLeave: true }
@@ -76,8 +76,8 @@ export function classifyChange({ changes, transition = 'auto' }: ConfigurationCh
 export function changeConfiguration(
   before: Configuration,
   change: ConfigurationChange,
-  step: ChangeStep = classifyChange(change),
-): Result<Configuration, RefusedChange> {
+  step: ConfigurationChangeKind = classifyChange(change),
+): Result<Configuration, InvalidChangeReason> {
   switch (step.kind) {
     case 'simple':
       return changeOneVoter(before, change.changes)
@@ -90,7 +90,10 @@ export function changeConfiguration(
   }
 }
 
-function changeOneVoter(before: Configuration, changes: readonly MemberChange[]): Result<Configuration, RefusedChange> {
+function changeOneVoter(
+  before: Configuration,
+  changes: readonly MemberChange[],
+): Result<Configuration, InvalidChangeReason> {
   if (isJoint(before)) return err('still-joint')
   const after = withChanges(before, changes)
   if (after.voters.length === 0) return err('no-voter-left')
@@ -104,14 +107,14 @@ function enterJoint(
   before: Configuration,
   changes: readonly MemberChange[],
   autoLeave: boolean,
-): Result<Configuration, RefusedChange> {
+): Result<Configuration, InvalidChangeReason> {
   if (isJoint(before)) return err('still-joint')
   if (before.voters.length === 0) return err('no-voters-yet')
   const after = withChanges({ ...before, outgoing: before.voters }, changes)
   return after.voters.length === 0 ? err('no-voter-left') : ok({ ...after, autoLeave })
 }
 
-function leaveJoint(before: Configuration): Result<Configuration, RefusedChange> {
+function leaveJoint(before: Configuration): Result<Configuration, InvalidChangeReason> {
   if (!isJoint(before)) return err('not-joint')
   const learners = sorted(new Set([...before.learners, ...before.learnersNext]))
   return ok({ ...emptyConfiguration, voters: before.voters, learners })

@@ -25,4 +25,4 @@ export type HardState = {
   readonly commit: number
 }
 
-export const noData = new Uint8Array(0)
+export const emptyEntryData = new Uint8Array(0)

@@ -5,33 +5,33 @@
  * @see docs/rules/raft.md §3 to §5
  */
 import { changeConfiguration, decodeChange, encodeChange, isJoint } from './configuration.ts'
-import { type Entry, type MemberId, noData } from './entry.ts'
-import type { Members } from './members.ts'
+import { type Entry, emptyEntryData, type MemberId } from './entry.ts'
+import type { ProgressTracker } from './members.ts'
 import type { AppendAccepted, AppendRejected, HeartbeatReply } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { Progress } from './progress.ts'
-import { type Proposal, type RefusedProposal, refused } from './proposal.ts'
+import { type Proposal, type ProposalRefusalReason, refusedProposal } from './proposal.ts'
 import type { RaftLog } from './raft-log.ts'
 import { ReadQueue } from './read-queue.ts'
 import type { RaftSettings } from './settings.ts'
 
-export type LeadershipParts = {
+export type LeaderStateDependencies = {
   readonly id: MemberId
   readonly term: number
   readonly settings: RaftSettings
   readonly log: RaftLog
-  readonly members: Members
+  readonly members: ProgressTracker
   readonly outbox: Outbox
 }
 
 const noEntries: readonly Entry[] = []
 
-export class Leadership {
+export class LeaderState {
   readonly #id: MemberId
   readonly #term: number
   readonly #settings: RaftSettings
   readonly #log: RaftLog
-  readonly #members: Members
+  readonly #members: ProgressTracker
   readonly #outbox: Outbox
 
   /**
@@ -50,7 +50,7 @@ export class Leadership {
   #round = 0
   readonly #reads = new ReadQueue()
 
-  constructor({ id, term, settings, log, members, outbox }: LeadershipParts) {
+  constructor({ id, term, settings, log, members, outbox }: LeaderStateDependencies) {
     this.#id = id
     this.#term = term
     this.#settings = settings
@@ -58,7 +58,7 @@ export class Leadership {
     this.#members = members
     this.#outbox = outbox
     members.reset(log.lastIndex + 1)
-    this.#append('empty', noData)
+    this.#append('empty', emptyEntryData)
     this.#termStart = log.lastIndex
     this.#pendingChangeIndex = log.lastIndex
     this.noteDurable()
@@ -191,16 +191,16 @@ export class Leadership {
   // Appending proposals to the leader's log
 
   offer(kind: 'command' | 'configuration', data: Uint8Array): Proposal {
-    if (this.#members.get(this.#id) === undefined) return refused('not-a-member')
-    if (this.#transferee !== undefined) return refused('leadership-transfer')
+    if (this.#members.get(this.#id) === undefined) return refusedProposal('not-a-member')
+    if (this.#transferee !== undefined) return refusedProposal('leadership-transfer')
     const bytes = this.#uncommittedBytes
     if (bytes > 0 && data.length > 0 && bytes + data.length > this.#settings.uncommittedBytesMax) {
-      return refused('too-much-uncommitted')
+      return refusedProposal('too-much-uncommitted')
     }
     const reason = kind === 'configuration' ? this.#refusalOf(data) : undefined
     if (reason !== undefined) {
-      this.#append('empty', noData)
-      return refused(reason)
+      this.#append('empty', emptyEntryData)
+      return refusedProposal(reason)
     }
     this.#append(kind, data)
     const { lastIndex } = this.#log
@@ -208,7 +208,7 @@ export class Leadership {
     return { kind: 'appended', index: lastIndex, term: this.#term }
   }
 
-  #refusalOf(change: Uint8Array): RefusedProposal | undefined {
+  #refusalOf(change: Uint8Array): ProposalRefusalReason | undefined {
     if (this.#pendingChangeIndex > this.#log.applied) return 'change-pending'
     const after = changeConfiguration(this.#members.configuration, decodeChange(change))
     return after.ok ? undefined : after.error

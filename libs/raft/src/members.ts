@@ -8,7 +8,7 @@ import type { RaftSettings } from './settings.ts'
 /** A configuration and the index of the entry that established it. */
 type AppliedConfiguration = { readonly index: number; readonly configuration: Configuration }
 
-export class Members {
+export class ProgressTracker {
   readonly #self: MemberId
   readonly #settings: RaftSettings
   #configuration: Configuration

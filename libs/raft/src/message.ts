@@ -65,7 +65,7 @@ export type InstallSnapshot = InTerm & { readonly type: 'install-snapshot'; read
 export type TimeoutNow = InTerm & { readonly type: 'timeout-now' }
 
 /** The leader's answer to a ReadIndex request that a follower forwarded. */
-export type ReadAnswer = InTerm & { readonly type: 'read-answer'; readonly read: number; readonly index: number }
+export type ReadIndexResponse = InTerm & { readonly type: 'read-answer'; readonly read: number; readonly index: number }
 
 /** A proposal forwarded to the leader. It may be lost if the leader has changed. */
 export type ForwardProposal = Between & {
@@ -73,12 +73,12 @@ export type ForwardProposal = Between & {
   readonly kind: 'command' | 'configuration'
   readonly data: Uint8Array
 }
-export type ForwardRead = Between & { readonly type: 'forward-read'; readonly read: number }
-export type ForwardTransfer = Between & { readonly type: 'forward-transfer'; readonly target: MemberId }
+export type ForwardedReadIndex = Between & { readonly type: 'forward-read'; readonly read: number }
+export type ForwardedLeaderTransfer = Between & { readonly type: 'forward-transfer'; readonly target: MemberId }
 
-export type ForwardedMessage = ForwardProposal | ForwardRead | ForwardTransfer
+export type ForwardedMessage = ForwardProposal | ForwardedReadIndex | ForwardedLeaderTransfer
 
-export type TermMessage =
+export type MessageWithTerm =
   | RequestVote
   | Vote
   | RequestPreVote
@@ -90,6 +90,6 @@ export type TermMessage =
   | HeartbeatReply
   | InstallSnapshot
   | TimeoutNow
-  | ReadAnswer
+  | ReadIndexResponse
 
-export type Message = TermMessage | ForwardedMessage
+export type Message = MessageWithTerm | ForwardedMessage

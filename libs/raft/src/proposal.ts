@@ -1,4 +1,4 @@
-import type { RefusedChange } from './configuration.ts'
+import type { InvalidChangeReason } from './configuration.ts'
 import type { MemberId } from './entry.ts'
 
 /** The immediate result of a proposal. It is committed only once it appears in `Ready.committed`. */
@@ -7,9 +7,9 @@ export type Proposal =
   | { readonly kind: 'appended'; readonly index: number; readonly term: number }
   /** The proposal was forwarded to the leader, and may be lost or duplicated. */
   | { readonly kind: 'forwarded'; readonly to: MemberId }
-  | { readonly kind: 'refused'; readonly reason: RefusedProposal }
+  | { readonly kind: 'refused'; readonly reason: ProposalRefusalReason }
 
-export type RefusedProposal =
+export type ProposalRefusalReason =
   | 'no-leader'
   /** This member is still leader but has been removed from the configuration. */
   | 'not-a-member'
@@ -18,6 +18,6 @@ export type RefusedProposal =
   | 'too-much-uncommitted'
   /** An earlier membership change may not be applied yet. */
   | 'change-pending'
-  | RefusedChange
+  | InvalidChangeReason
 
-export const refused = (reason: RefusedProposal): Proposal => ({ kind: 'refused', reason })
+export const refusedProposal = (reason: ProposalRefusalReason): Proposal => ({ kind: 'refused', reason })

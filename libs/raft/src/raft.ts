@@ -13,31 +13,31 @@ import {
   encodeChange,
 } from './configuration.ts'
 import type { Entry, HardState, MemberId } from './entry.ts'
-import { Leadership } from './leadership.ts'
-import { Members } from './members.ts'
+import { LeaderState } from './leadership.ts'
+import { ProgressTracker } from './members.ts'
 import type {
   AppendEntries,
   Heartbeat,
   InstallSnapshot,
   Message,
+  MessageWithTerm,
   PreVote,
-  ReadAnswer,
+  ReadIndexResponse,
   RequestPreVote,
   RequestVote,
-  TermMessage,
   Vote,
 } from './message.ts'
 import { Outbox } from './outbox.ts'
-import { type Proposal, refused } from './proposal.ts'
+import { type Proposal, refusedProposal } from './proposal.ts'
 import type { RaftLog } from './raft-log.ts'
 import { ReadQueue, type WaitingRead } from './read-queue.ts'
 import type { Ready, Role } from './ready.ts'
-import { type ChosenSettings, completeSettings, type RaftSettings } from './settings.ts'
+import { applyRaftDefaults, type PartialRaftSettings, type RaftSettings } from './settings.ts'
 import { noSnapshot, type Snapshot } from './snapshot.ts'
 import { restoreLog } from './stored-state.ts'
 
 /** A member's ID, source of randomness and stored state. */
-export type RaftOptions = ChosenSettings & {
+export type RaftOptions = PartialRaftSettings & {
   readonly id: MemberId
   /** Randomizes the election timeout: `{ next: Math.random }`, or a seeded source for reproducible runs. */
   readonly random: Random
@@ -78,13 +78,13 @@ export class Raft {
   readonly #settings: RaftSettings
   readonly #random: Random
   readonly #log: RaftLog
-  readonly #members: Members
+  readonly #members: ProgressTracker
 
   #term: number
   #votedFor: MemberId | undefined
   #role: Role
   /** Set exactly while this member is the leader. */
-  #leadership: Leadership | undefined
+  #leadership: LeaderState | undefined
   #ticks = 0
   #ticksWithoutLeader = 0
   #electionTimeout = 0
@@ -110,12 +110,12 @@ export class Raft {
   constructor({ id, random, snapshot = noSnapshot, hardState, entries = [], applied, ...chosen }: RaftOptions) {
     this.id = id
     this.#random = random
-    this.#settings = completeSettings(chosen)
+    this.#settings = applyRaftDefaults(chosen)
     this.#handedHardState = hardState ?? { term: snapshot.term, votedFor: undefined, commit: snapshot.index }
     this.#term = this.#handedHardState.term
     this.#votedFor = this.#handedHardState.votedFor
     this.#log = restoreLog(snapshot, this.#handedHardState, entries, applied ?? snapshot.index)
-    this.#members = new Members(id, snapshot, this.#settings)
+    this.#members = new ProgressTracker(id, snapshot, this.#settings)
     for (let index = snapshot.index + 1; index <= this.#log.applied; index += 1) this.#applyMembershipChange(index)
     this.#role = { kind: 'follower', leader: undefined, term: this.#term }
     this.#handedRole = this.#role
@@ -196,7 +196,7 @@ export class Raft {
   #offer(kind: 'command' | 'configuration', data: Uint8Array): Proposal {
     if (this.#leadership !== undefined) return this.#leadership.offer(kind, data)
     const { leader } = this.#role
-    if (leader === undefined) return refused('no-leader')
+    if (leader === undefined) return refusedProposal('no-leader')
     this.#outbox.sendNow.push({ type: 'forward-proposal', from: this.id, to: leader, kind, data })
     return { kind: 'forwarded', to: leader }
   }
@@ -264,7 +264,7 @@ export class Raft {
   /**
    * Handles a message from another term and returns whether to process it. A higher term usually makes us its follower.
    */
-  #takesOtherTerm(message: TermMessage): boolean {
+  #takesOtherTerm(message: MessageWithTerm): boolean {
     const { type, term, from } = message
     if (term < this.#term) {
       this.#answerOldTerm(message)
@@ -305,7 +305,7 @@ export class Raft {
    * Replies to a message from an older term, so that its sender learns ours. Otherwise a member with a higher term
    * could never rejoin (§2.5, §2.7).
    */
-  #answerOldTerm(message: TermMessage): void {
+  #answerOldTerm(message: MessageWithTerm): void {
     const { type, from } = message
     if (message.term === 0) this.#misdirected += 1
     else if (type === 'request-pre-vote') this.#answerCandidate('pre-vote', from, this.#term, false)
@@ -314,7 +314,7 @@ export class Raft {
     else if (type === 'pre-vote') this.#noteVote(message)
   }
 
-  #stepInTerm(message: TermMessage): void {
+  #stepInTerm(message: MessageWithTerm): void {
     switch (message.type) {
       case 'append-entries':
         this.#hearLeader(message.from)
@@ -468,7 +468,7 @@ export class Raft {
 
   #becomeLeader(): void {
     this.#become('leader', this.id)
-    this.#leadership = new Leadership({
+    this.#leadership = new LeaderState({
       id: this.id,
       term: this.#term,
       settings: this.#settings,
@@ -556,7 +556,7 @@ export class Raft {
     this.#accept(from, log.committed)
   }
 
-  #noteReadAnswer({ read, index }: ReadAnswer): void {
+  #noteReadAnswer({ read, index }: ReadIndexResponse): void {
     if (this.#forwardedReads.take(read)) this.#outbox.reads.push({ kind: 'confirmed', read, index })
   }
 

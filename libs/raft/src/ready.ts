@@ -3,7 +3,7 @@ import type { Entry, HardState, MemberId } from './entry.ts'
 import type { Message } from './message.ts'
 import type { Snapshot } from './snapshot.ts'
 
-export type Persist = {
+export type StateToPersist = {
   /** A snapshot to store and install in the state machine, replacing the whole log. Handle it before `entries`. */
   readonly snapshot: Snapshot | undefined
   /** Entries to append. They replace any stored entries from the first one's index on. */
@@ -36,7 +36,7 @@ export type Role = {
 export type Ready = {
   /** The sequence number to pass to `persisted`. */
   readonly number: number
-  readonly persist: Persist
+  readonly persist: StateToPersist
   /** Messages that may be sent before the write finishes, so that the leader and its followers write in parallel. */
   readonly sendNow: readonly Message[]
   /** Messages that may be sent only after this and all earlier writes are durable: votes and acknowledgements. */

@@ -25,7 +25,7 @@ export type RaftSettings = {
   readonly uncommittedBytesMax: number
 }
 
-export type ChosenSettings = { readonly [Name in keyof RaftSettings]?: RaftSettings[Name] | undefined }
+export type PartialRaftSettings = { readonly [Name in keyof RaftSettings]?: RaftSettings[Name] | undefined }
 
 const mebibyte = 1_048_576
 
@@ -34,7 +34,7 @@ const mebibyte = 1_048_576
  *
  * @throws RaftError raft/invalid-settings
  */
-export function completeSettings({
+export function applyRaftDefaults({
   electionTicks = 10,
   heartbeatTicks = 1,
   preVote = true,
@@ -44,7 +44,7 @@ export function completeSettings({
   inflightAppendsMax = 256,
   inflightBytesMax = 16 * mebibyte,
   uncommittedBytesMax = 64 * mebibyte,
-}: ChosenSettings): RaftSettings {
+}: PartialRaftSettings): RaftSettings {
   const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 1
   if (!isCount(heartbeatTicks) || !isCount(electionTicks) || electionTicks < 5 * heartbeatTicks) {
     throw new RaftError(

@@ -1,6 +1,6 @@
 /** The state machine as of one entry, in place of the log up to there. Dissertation §5 */
 import { type Configuration, emptyConfiguration } from './configuration.ts'
-import { type MemberId, noData } from './entry.ts'
+import { emptyEntryData, type MemberId } from './entry.ts'
 
 export type Snapshot = {
   /** The index of the last entry that the snapshot includes. */
@@ -21,7 +21,7 @@ export type Snapshot = {
  *
  * @param data the state machine before the first command
  */
-export const firstSnapshot = (voters: readonly MemberId[], data: Uint8Array = noData): Snapshot => ({
+export const firstSnapshot = (voters: readonly MemberId[], data: Uint8Array = emptyEntryData): Snapshot => ({
   index: 1,
   term: 1,
   configuration: { ...emptyConfiguration, voters: [...new Set(voters)].sort() },
@@ -29,4 +29,4 @@ export const firstSnapshot = (voters: readonly MemberId[], data: Uint8Array = no
 })
 
 /** The snapshot of a member that has never been part of a cluster. */
-export const noSnapshot: Snapshot = { index: 0, term: 0, configuration: emptyConfiguration, data: noData }
+export const noSnapshot: Snapshot = { index: 0, term: 0, configuration: emptyConfiguration, data: emptyEntryData }

@@ -4,8 +4,8 @@
 import { createHash } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
-import { encodeFounders } from './founding.ts'
-import type { PeerPort } from './threads/consensus-worker.ts'
+import { encodeInitialMembers } from './founding.ts'
+import type { PeerListenerOptions } from './threads/consensus-worker.ts'
 
 export type ClusterSettings = {
   /**
@@ -33,7 +33,7 @@ export type ResolvedSettings = {
   /** The cluster ID. It is used only if the log is new. */
   readonly clusterId: string
   readonly founding: Uint8Array | null
-  readonly peerPort: PeerPort
+  readonly peerPort: PeerListenerOptions
 }
 
 /** @throws ReplicaError `replica/invalid-member` */
@@ -64,7 +64,7 @@ export function resolveSettings({
     url,
     // Initial members with different member lists derive different cluster IDs, and so reject each other.
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
-    founding: joins === undefined ? encodeFounders(listed) : null,
+    founding: joins === undefined ? encodeInitialMembers(listed) : null,
     peerPort: {
       listen: [{ address, tls }],
       members: listed,

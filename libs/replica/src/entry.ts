@@ -7,7 +7,7 @@ import { ReplicaError } from './errors.ts'
 
 /** The codes under which the log stores the kind of an entry. */
 export const entryKind = {
-  /** A command for the state machine, after `entryDataHeadBytes` of header. */
+  /** A command for the state machine, after `entryHeaderBytes` of header. */
   command: 1,
   /** Begins a leader's term, without data. Entry 1 founds the cluster: see founding.ts. */
   empty: 2,
@@ -16,7 +16,7 @@ export const entryKind = {
 } as const satisfies { readonly [Kind in Entry['kind']]: number }
 
 /** Raft's name for a stored kind. Undefined if a newer version wrote it. */
-export function nameOfKind(kind: number): Entry['kind'] | undefined {
+export function decodeEntryKind(kind: number): Entry['kind'] | undefined {
   switch (kind) {
     case entryKind.command:
       return 'command'
@@ -33,46 +33,40 @@ export function nameOfKind(kind: number): Entry['kind'] | undefined {
  * The header before a command: proposer's process ID (4 bytes), sequence number (4), time (8, float). All little
  * endian.
  */
-export const entryDataHeadBytes = 16
+export const entryHeaderBytes = 16
 
 /**
  * Writes the header of a command entry. `origin` (the proposer's process ID) and `number` are unsigned 32-bit numbers.
  */
-export function writeEntryDataHead(
-  view: DataView,
-  offset: number,
-  origin: number,
-  number: number,
-  timeMs: number,
-): void {
+export function writeEntryHeader(view: DataView, offset: number, origin: number, number: number, timeMs: number): void {
   view.setUint32(offset, origin, true)
   view.setUint32(offset + 4, number, true)
   view.setFloat64(offset + 8, timeMs, true)
 }
 
 /** The random number that identifies the process that made the proposal. */
-export const originOfEntry = (view: DataView, offset: number): number => view.getUint32(offset, true)
+export const readProposerProcessId = (view: DataView, offset: number): number => view.getUint32(offset, true)
 
 /** The proposal's sequence number within its process, from 0. */
-export const numberOfEntry = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
+export const readProposalSequence = (view: DataView, offset: number): number => view.getUint32(offset + 4, true)
 
 /** Reads the proposal's sequence number without a `DataView`, which would cost an allocation per entry. */
-export const proposalNumberOf = (data: Uint8Array): number =>
+export const proposalSequenceFromBytes = (data: Uint8Array): number =>
   ((data[4] ?? 0) | ((data[5] ?? 0) << 8) | ((data[6] ?? 0) << 16) | ((data[7] ?? 0) << 24)) >>> 0
 
 /** The cluster time at which the entry was proposed. */
-export const timeOfEntry = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
+export const readProposalTimeMs = (view: DataView, offset: number): number => view.getFloat64(offset + 8, true)
 
 const scratch = new DataView(new ArrayBuffer(8))
 
 /** Reads the proposal's time without allocating a `DataView` per entry. */
-export function proposalTimeOf(data: Uint8Array): number {
+export function proposalTimeFromBytes(data: Uint8Array): number {
   for (let at = 0; at < 8; at += 1) scratch.setUint8(at, data[8 + at] ?? 0)
   return scratch.getFloat64(0, true)
 }
 
 /** The first part of a snapshot, before those of the state machine. */
-export type SnapshotHead = {
+export type SnapshotMetadata = {
   readonly formatVersion: 1
   /** The last entry that the snapshot contains. */
   readonly index: number
@@ -91,15 +85,15 @@ export type SnapshotHead = {
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
 /** Encodes the metadata as JSON, for the first chunk of a snapshot. */
-export const encodeSnapshotHead = (head: SnapshotHead): Uint8Array => utf8.encode.encode(JSON.stringify(head))
+export const encodeSnapshotMetadata = (head: SnapshotMetadata): Uint8Array => utf8.encode.encode(JSON.stringify(head))
 
 /**
  * Parses the first part of a snapshot.
  *
  * @throws ReplicaError `replica/unknown-snapshot` if a newer version or another program wrote it
  */
-export function decodeSnapshotHead(part: Uint8Array): SnapshotHead {
-  let parsed: Partial<SnapshotHead>
+export function decodeSnapshotMetadata(part: Uint8Array): SnapshotMetadata {
+  let parsed: Partial<SnapshotMetadata>
   try {
     parsed = JSON.parse(utf8.decode.decode(part))
   } catch (cause) {

@@ -1,6 +1,6 @@
 import { ClusterError } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
-import type { Exclusion } from './transport/peers.ts'
+import type { MemberRejectionReason } from './transport/peers.ts'
 
 /** The error codes of a member. Errors of its log keep the codes of `@cluster/wal`. */
 export type ReplicaErrorCode =
@@ -63,7 +63,7 @@ export class NotCommitted extends ReplicaError {
 }
 
 /** The data directory lists members, and this one is not among them: it is a backup, or from another cluster. */
-export const foreignData = (self: string, others: readonly string[]): ReplicaError =>
+export const foreignDataDirectoryError = (self: string, others: readonly string[]): ReplicaError =>
   new ReplicaError(
     'replica/wrong-identity',
     `the data directory knows of ${others.length + 1} members (${others.join(', ')} besides ${self}), but ${self} does not belong to their cluster`,
@@ -100,7 +100,7 @@ const refounded = (memberId: string, directory: string): ReplicaError =>
   )
 
 /** The error with which a member shuts down when its peers reject it: removed, log lost, or in a duplicate cluster. */
-export function exclusionError(why: Exclusion, memberId: string, directory: string): ReplicaError {
+export function rejectedByPeersError(why: MemberRejectionReason, memberId: string, directory: string): ReplicaError {
   if (why === 'removed') return refusedAsRemoved()
   return why === 'lost-log' ? lostLog(memberId, directory) : refounded(memberId, directory)
 }

@@ -1,9 +1,9 @@
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
-import { createForceMarker } from './force-marker.ts'
+import { createForceNewClusterMarker } from './force-marker.ts'
 
 it('the marker that another log has left in the directory is ignored, and replaced', () => {
-  const markerOf = createForceMarker('/data', createMemoryDisk(['/data']))
+  const markerOf = createForceNewClusterMarker('/data', createMemoryDisk(['/data']))
   const [old, restored] = [markerOf('a1 aa'), markerOf('b2 bb')]
   old.set(true)
   expect([old.isSet(), restored.isSet()]).toEqual([true, false])
@@ -16,5 +16,5 @@ it('the marker that another log has left in the directory is ignored, and replac
 it('a marker whose content was lost in a crash counts as set', () => {
   const disk = createMemoryDisk(['/data'])
   disk.open('/data/.forced', 'create').close()
-  expect(createForceMarker('/data', disk)('a1 aa').isSet()).toBe(true)
+  expect(createForceNewClusterMarker('/data', disk)('a1 aa').isSet()).toBe(true)
 })

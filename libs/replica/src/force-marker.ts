@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createNodeDisk, type Disk, type DiskFile } from '@cluster/wal'
 import { ReplicaError } from './errors.ts'
 
-export type ForceMarker = {
+export type ForceNewClusterMarker = {
   readonly path: string
   readonly isSet: () => boolean
   /** Creates or removes the file durably. @throws ReplicaError `replica/force-marker` */
@@ -18,9 +18,9 @@ export type ForceMarker = {
  * Returns the marker of the log that `owner` identifies. `rm -r DIRECTORY/*` leaves the file behind, and a backup that is
  * then restored there must ignore it. Use it only while the log is open, which locks the directory.
  */
-export const createForceMarker =
+export const createForceNewClusterMarker =
   (directory: string, disk: Disk = createNodeDisk()) =>
-  (owner: string): ForceMarker => {
+  (owner: string): ForceNewClusterMarker => {
     const path = join(directory, '.forced')
     const content = Buffer.from(`${owner}\n`)
     const exists = (): boolean => disk.stat(path) !== undefined

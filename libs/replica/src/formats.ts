@@ -3,13 +3,13 @@
  * @packageDocumentation
  */
 export {
-  decodeSnapshotHead,
-  encodeSnapshotHead,
-  entryDataHeadBytes,
+  decodeSnapshotMetadata,
+  encodeSnapshotMetadata,
+  entryHeaderBytes,
   entryKind,
-  type SnapshotHead,
-  timeOfEntry,
+  readProposalTimeMs,
+  type SnapshotMetadata,
 } from './entry.ts'
-export { decodeFounders } from './founding.ts'
-export { newLogIncarnation } from './incarnation.ts'
+export { decodeInitialMembers } from './founding.ts'
+export { randomLogIncarnationId } from './incarnation.ts'
 export { decodeMembershipChange } from './member-changes.ts'

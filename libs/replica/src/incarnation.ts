@@ -8,19 +8,20 @@
 import { randomBytes } from 'node:crypto'
 
 /** A random ID for a new log, by which peers notice that a member's disk was wiped. See transport/peer-logs.ts. */
-export const newLogIncarnation = (): string => randomBytes(8).toString('hex')
+export const randomLogIncarnationId = (): string => randomBytes(8).toString('hex')
 
 /** A cluster's unique ID: the time of its first command in ms, a dash, and the proposer's random process ID in hex. */
-export const incarnationOf = (origin: number, timeMs: number): string => `${Math.floor(timeMs)}-${origin.toString(16)}`
+export const formatClusterIncarnation = (origin: number, timeMs: number): string =>
+  `${Math.floor(timeMs)}-${origin.toString(16)}`
 
 /** The cluster's original unique ID, without the suffix that `--force-new-cluster` adds. */
-export const foundingOf = (incarnation: string): string => incarnation.replace(/\+.*/, '')
+export const stripIncarnationForkSuffix = (incarnation: string): string => incarnation.replace(/\+.*/, '')
 
 /**
  * The cluster's unique ID after `--force-new-cluster`: the original ID, a plus, and this process's random ID in hex.
  */
 export const forkIncarnation = (incarnation: string | undefined, origin: number): string =>
-  `${foundingOf(incarnation ?? incarnationOf(0, 0))}+${origin.toString(16)}`
+  `${stripIncarnationForkSuffix(incarnation ?? formatClusterIncarnation(0, 0))}+${origin.toString(16)}`
 
-export const isFoundedBefore = (incarnation: string, other: string): boolean =>
+export const isOlderIncarnation = (incarnation: string, other: string): boolean =>
   Number.parseInt(incarnation, 10) < Number.parseInt(other, 10)

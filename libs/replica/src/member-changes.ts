@@ -3,7 +3,7 @@
  * starts as a learner and is promoted when it has caught up, so commits never wait for it.
  */
 import { type ConfigurationChange, decodeChange, type MemberId } from '@cluster/raft'
-import type { Founder } from './founding.ts'
+import type { InitialMember } from './founding.ts'
 import type { MembershipView } from './transport/peers.ts'
 
 export type MembershipChange =
@@ -21,7 +21,7 @@ export type MembershipChange =
  * The log entry of `--force-new-cluster`. It is appended before Raft starts, and commits itself and all earlier
  * entries.
  */
-export type ForcedChange = {
+export type ForceNewClusterChange = {
   readonly kind: 'force'
   /** The only member from now on. */
   readonly id: MemberId
@@ -32,17 +32,17 @@ export type ForcedChange = {
 }
 
 /** The content of a configuration entry. */
-export type LoggedChange = MembershipChange | ForcedChange
+export type LoggedMembershipChange = MembershipChange | ForceNewClusterChange
 
 /** A membership change and its request ID (ticket), by which the requester recognizes it in the log. */
 export type TicketedChange = {
   readonly ticket: string
-  readonly change: LoggedChange
+  readonly change: LoggedMembershipChange
   /** The requester's applied index when it checked the conditions of membership-rules.ts. */
   readonly checkedIndex?: number
   /** The cluster time of the request. */
   readonly timeMs?: number
-  /** As in `ChangeOptions`. */
+  /** As in `MembershipChangeOptions`. */
   readonly isForced?: boolean | undefined
 }
 
@@ -50,7 +50,7 @@ export type TicketedChange = {
  * Raft's kind for each change. That of `force` is never applied, because Raft starts from the configuration after it.
  */
 const usualEffects = { add: 'add-learner', update: 'update', remove: 'remove', force: 'update' } as const
-const effectOf = (change: LoggedChange) =>
+const effectOf = (change: LoggedMembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** Converts a request into Raft's form. The request travels as its context. */
@@ -60,19 +60,19 @@ export const toConfigurationChange = (ticketed: TicketedChange): ConfigurationCh
 })
 
 /** The request behind a change. Undefined if the leader made the change itself, as when it promotes a learner. */
-export const ticketedChangeOf = ({ context }: ConfigurationChange): TicketedChange | undefined =>
+export const decodeChangeRequest = ({ context }: ConfigurationChange): TicketedChange | undefined =>
   context === undefined ? undefined : JSON.parse(context)
 
 /** The request in the data of a configuration entry, if there is one. */
-export const decodeMembershipChange = (data: Uint8Array): LoggedChange | undefined =>
-  ticketedChangeOf(decodeChange(data))?.change
+export const decodeMembershipChange = (data: Uint8Array): LoggedMembershipChange | undefined =>
+  decodeChangeRequest(decodeChange(data))?.change
 
 /** The list of members and their addresses. It is part of the replicated state: the machine's snapshots must contain it. */
 export interface MembershipStore {
   /** Applies entry 1. `founders` is empty for a one-member cluster. */
-  found(founders: readonly Founder[]): void
+  found(founders: readonly InitialMember[]): void
   /** Applies the entry at `index`. */
-  change(change: LoggedChange, index: number): void
+  change(change: LoggedMembershipChange, index: number): void
   /** The list as of the last applied entry. */
   read(clusterId: string): Pick<MembershipView, 'members' | 'removed' | 'rendered' | 'headers'>
 }

@@ -5,7 +5,7 @@
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from './errors.ts'
 import type { MembershipChange } from './member-changes.ts'
-import type { ChangeOptions } from './replica.ts'
+import type { MembershipChangeOptions } from './replica.ts'
 import type { MembershipView } from './transport/peers.ts'
 
 export type MembershipPolicy = {
@@ -48,7 +48,7 @@ export class ChangeRefused extends ReplicaError {
 export function checkMembershipChange(
   change: MembershipChange,
   state: MembershipState,
-  { isStandalone, isStrict, isForced }: MembershipPolicy & ChangeOptions = {},
+  { isStandalone, isStrict, isForced }: MembershipPolicy & MembershipChangeOptions = {},
 ): ChangeRefused | undefined {
   const invalid = checkId(change, state) ?? checkPeerUrls(change, state)
   if (invalid !== undefined || change.kind === 'update') return invalid

@@ -5,27 +5,27 @@ import { systemClock } from '@cluster/prelude/system'
 import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import type { RunningReplica } from './apply/replica-options.ts'
-import { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
+import { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/snapshotter.ts'
 import { type ClusterSettings, checkNewMember, type ResolvedSettings, resolveSettings } from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
-import { createForceMarker } from './force-marker.ts'
-import { newLogIncarnation } from './incarnation.ts'
-import type { ChangeOptions, ReplicaStatus } from './replica.ts'
+import { createForceNewClusterMarker } from './force-marker.ts'
+import { randomLogIncarnationId } from './incarnation.ts'
+import type { MembershipChangeOptions, ReplicaStatus } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
-import { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
+import { entryBytesMaxForSegment, openPipeline } from './threads/open-pipeline.ts'
 import { processTimers } from './timers.ts'
-import { checkClusterIsLost } from './transport/probe-cluster.ts'
+import { assertQuorumIsLost } from './transport/probe-cluster.ts'
 import {
   type Codec,
-  type Envelope,
-  type EnvelopeOutcome,
-  envelopeCodec,
-  envelopeKind,
+  type CommandEnvelope,
+  type CommandEnvelopeResult,
+  commandEnvelopeCodec,
+  commandEnvelopeKind,
   jsonCodec,
   type Member,
-  type WithMembership,
-  withMembership,
+  type StateMachineWithMembers,
+  wrapWithMemberList,
 } from './with-membership.ts'
 
 export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
@@ -77,7 +77,7 @@ export interface Replica<Command, Outcome> extends AsyncDisposable {
   /** Adds a learner. Start it with `joins`; it becomes a voter when it has caught up. */
   readonly addMember: (member: Pick<Member, 'id' | 'url'>) => Promise<void>
   /** Removes a member permanently. Rejects with `replica/quorum-at-risk` if that would cost the majority. */
-  readonly removeMember: (id: string, options?: ChangeOptions) => Promise<void>
+  readonly removeMember: (id: string, options?: MembershipChangeOptions) => Promise<void>
   /** Writes a snapshot now. A failure is logged. */
   readonly snapshot: () => Promise<void>
   /** Waits up to `graceMs` (default 2000) for pending commands, transfers leadership, and closes port and log. */
@@ -94,7 +94,7 @@ export async function openReplica<Command, Outcome>(
 ): Promise<Replica<Command, Outcome>> {
   const codec: Codec<Command> = options.codec ?? jsonCodec
   const place = resolveSettings(options)
-  const state = withMembership(options.machine, codec)
+  const state = wrapWithMemberList(options.machine, codec)
   const running = await start(options, place, state)
   const catchUp = (): Promise<void> =>
     new Promise((resolve, reject) => {
@@ -109,7 +109,7 @@ export async function openReplica<Command, Outcome>(
     const self: Member = { id: options.id, url: place.url, hasStarted: true }
     const known = state.members().find(({ id }) => id === self.id)
     if (known?.hasStarted !== true || known.url !== self.url)
-      await commit(running, { kind: envelopeKind.started, content: jsonCodec.encode(self) })
+      await commit(running, { kind: commandEnvelopeKind.started, content: jsonCodec.encode(self) })
   } catch (error) {
     await close()
     throw error
@@ -145,12 +145,12 @@ export async function openReplica<Command, Outcome>(
 async function start<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
   { clusterId, founding, peerPort }: ResolvedSettings,
-  { machine, membership }: WithMembership<Outcome>,
-): Promise<RunningReplica<Envelope, EnvelopeOutcome<Outcome>>> {
+  { machine, membership }: StateMachineWithMembers<Outcome>,
+): Promise<RunningReplica<CommandEnvelope, CommandEnvelopeResult<Outcome>>> {
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
   const pipeline = await openPipeline({
     workerFile: options.workerFile ?? usualWorker(log),
-    log: { directory, identity: { clusterId, memberId: id, extra: newLogIncarnation() }, segmentSizeBytes },
+    log: { directory, identity: { clusterId, memberId: id, extra: randomLogIncarnationId() }, segmentSizeBytes },
     founding,
     peerPort: { ...peerPort, directory },
     timing: options.timing,
@@ -160,18 +160,18 @@ async function start<Command, Outcome>(
   return startReplica({
     machine,
     membership,
-    codec: envelopeCodec,
+    codec: commandEnvelopeCodec,
     pipeline,
     directory,
     memberId: id,
     snapshots: openSnapshots({ directory }),
-    snapshotLimits: fullSnapshotLimits(options.snapshots ?? {}),
+    snapshotLimits: applySnapshotLimitDefaults(options.snapshots ?? {}),
     waitingLimits: { waitingWritesMax: 16_384, waitingBytesMax: 64 * 2 ** 20 },
-    entryBytesMax: entryBytesMaxOf(segmentSizeBytes),
+    entryBytesMax: entryBytesMaxForSegment(segmentSizeBytes),
     proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
     isForcedNewCluster: options.isForcedNewCluster,
-    forceMarker: createForceMarker(directory),
-    beforeForcing: (view) => checkClusterIsLost(view, options.tls),
+    forceMarker: createForceNewClusterMarker(directory),
+    beforeForcing: (view) => assertQuorumIsLost(view, options.tls),
     signal: options.signal,
     clock: systemClock,
     timers: processTimers,
@@ -195,18 +195,18 @@ function usualWorker(log: Logger): URL | undefined {
   return undefined
 }
 
-function envelopeOf<Command>(command: Command, codec: Codec<Command>): Envelope {
+function envelopeOf<Command>(command: Command, codec: Codec<Command>): CommandEnvelope {
   try {
     // Copied, because the codec may reuse its buffer.
-    return { kind: envelopeKind.command, content: new Uint8Array(codec.encode(command)) }
+    return { kind: commandEnvelopeKind.command, content: new Uint8Array(codec.encode(command)) }
   } catch (cause) {
     throw new NotCommitted('a command', 'not-encodable', cause)
   }
 }
 
 const commit = <Outcome>(
-  running: RunningReplica<Envelope, Outcome>,
-  envelope: Envelope,
+  running: RunningReplica<CommandEnvelope, Outcome>,
+  envelope: CommandEnvelope,
   signal?: AbortSignal,
 ): Promise<Outcome> =>
   new Promise((resolve, reject) => {

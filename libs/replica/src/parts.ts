@@ -6,34 +6,39 @@
 
 export { startReplica } from './apply/replica-loop.ts'
 export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
-export { fullSnapshotLimits, type SnapshotLimits } from './apply/snapshotter.ts'
+export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/snapshotter.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export type { ElectionTiming } from './consensus/timing.ts'
-export { foreignData } from './errors.ts'
-export { createForceMarker } from './force-marker.ts'
-export { encodeFounders, type Founder } from './founding.ts'
-export { newLogIncarnation } from './incarnation.ts'
-export type { LoggedChange, MembershipChange, MembershipStore } from './member-changes.ts'
+export { foreignDataDirectoryError } from './errors.ts'
+export { createForceNewClusterMarker } from './force-marker.ts'
+export { encodeInitialMembers, type InitialMember } from './founding.ts'
+export { randomLogIncarnationId } from './incarnation.ts'
+export type { LoggedMembershipChange, MembershipChange, MembershipStore } from './member-changes.ts'
 export { type ChangeRefusalReason, ChangeRefused, checkMembershipChange } from './membership-rules.ts'
 export type {
-  Caller,
-  ChangeOptions,
+  MembershipChangeOptions,
+  ProposalCancellation,
   ProposalFailure,
   ReplicaPort,
   ReplicaStatus,
   Settled,
 } from './replica.ts'
-export type { InPlaceCodec, StateMachine } from './state-machine.ts'
-export type { PeerPort } from './threads/consensus-worker.ts'
-export { createLocalPipeline, type Schedule } from './threads/local-pipeline.ts'
-export { entryBytesMaxOf, openPipeline } from './threads/open-pipeline.ts'
-export type { Part } from './threads/part.ts'
+export type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'
+export type { PeerListenerOptions } from './threads/consensus-worker.ts'
+export { createSingleThreadPipeline, type ScheduleCallback } from './threads/local-pipeline.ts'
+export { entryBytesMaxForSegment, openPipeline } from './threads/open-pipeline.ts'
+export type { PipelineStage } from './threads/part.ts'
 export type { Pipeline } from './threads/pipeline.ts'
 export { runReplicaWorker } from './threads/run-worker.ts'
 export { processTimers, type Timers } from './timers.ts'
-export { PeerLogs } from './transport/peer-logs.ts'
+export { PeerLogLossDetector } from './transport/peer-logs.ts'
 export type { PeerNetwork } from './transport/peer-network.ts'
 export { decodePeerMessage, encodePeerMessage } from './transport/peer-wire.ts'
-export type { MemberStatus, MembershipView, PeerMessage, Peers } from './transport/peers.ts'
-export { checkClusterIsLost, probeOtherMembers } from './transport/probe-cluster.ts'
-export { createStreamPeers, openSocketPeers, type SocketPeers, type StreamPeers } from './transport/socket-peers.ts'
+export type { MemberStatus, MembershipView, PeerMessage, PeerTransport } from './transport/peers.ts'
+export { assertQuorumIsLost, probeOtherMembers } from './transport/probe-cluster.ts'
+export {
+  createStreamTransport,
+  openSocketTransport,
+  type SocketTransport,
+  type StreamTransport,
+} from './transport/socket-peers.ts'

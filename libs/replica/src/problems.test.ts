@@ -1,11 +1,11 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { Problems } from './problems.ts'
+import { HealthProblemTracker } from './problems.ts'
 
 function open() {
   const lines: string[] = []
   const keep = (line: string): void => void lines.push(line)
-  return { lines, problems: new Problems({ ...silentLogger, warn: keep, info: keep }) }
+  return { lines, problems: new HealthProblemTracker({ ...silentLogger, warn: keep, info: keep }) }
 }
 
 it('a problem that comes and goes is one line, and one more when it stays away', () => {

@@ -11,7 +11,7 @@ const lastsSeconds = 4
 /** The limit of log lines for one problem whose details keep changing. */
 const linesMax = 4
 
-export class Problems {
+export class HealthProblemTracker {
   readonly #log: Logger
   readonly #open = new Map<string, { readonly text: string; readonly logged: Set<string>; secondsLeft: number }>()
 
@@ -58,7 +58,7 @@ export const noClusterTimeProblem: ProblemsByTopic = {
  * @param skews the wall clocks minus the cluster time
  * @param offsetMs the skew that the last clock reset has recorded
  */
-export function clockProblems(
+export function findClockSkewProblems(
   { ownMs, majorityMs }: { readonly ownMs: number; readonly majorityMs: number | undefined },
   offsetMs: number,
   hint = 'check the clocks',

@@ -45,15 +45,15 @@ export type ReplicaStatus = {
 }
 
 /** Gets undefined if the read may proceed. */
-export type ReadCallback = (failure: ProposalFailure | undefined) => void
+export type ReadIndexCallback = (failure: ProposalFailure | undefined) => void
 
 /**
  * Tells whether the caller of a proposal still waits. Once it has gone, the proposal is no longer sent to a leader. A signal
  * takes effect at once. `isGone` is polled ten times a second, so it costs nothing for a proposal that commits quickly.
  */
-export type Caller = AbortSignal | { readonly isGone: boolean }
+export type ProposalCancellation = AbortSignal | { readonly isGone: boolean }
 
-export type ChangeOptions = {
+export type MembershipChangeOptions = {
   /** Removes a member even if the remaining members that answer are no majority. */
   readonly isForced?: boolean | undefined
 }
@@ -75,16 +75,16 @@ export interface ReplicaPort<Command, Outcome> {
   /** The `clockOffsetMs` that matches the wall clocks of a majority. Undefined if too few voters answer, or agree. */
   majorityClockOffsetMs(): number | undefined
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void
+  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void
   /**
    * Calls back exactly once, when this member has applied every command that was committed before the call. A read of the
    * state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
    */
-  readIndex(settle: ReadCallback): void
+  readIndex(settle: ReadIndexCallback): void
   /**
    * Adds or removes a member, or changes its peer URLs. Resolves when that is in force here.
    *
    * @throws NotCommitted, ChangeRefused
    */
-  changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void>
+  changeMembers(change: MembershipChange, options?: MembershipChangeOptions): Promise<void>
 }

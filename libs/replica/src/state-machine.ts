@@ -1,7 +1,7 @@
 /** The interfaces that an application implements: the replicated state, and the encoding of commands. */
 
 /** The position and time of a command. They are the same on all members. */
-export type AppliedAt = {
+export type CommandIndexAndTime = {
   readonly index: number
   /** The cluster's time when the command was proposed, in ms since 1970. Use it instead of a clock. */
   readonly timeMs: number
@@ -13,7 +13,7 @@ export interface StateMachine<Command, Outcome> {
    * Applies a committed command. It must depend on nothing but the state and its arguments. To refuse a command, return an
    * outcome that says so: an exception ends the member, and every other member at the same entry.
    */
-  apply(command: Command, at: AppliedAt): Outcome
+  apply(command: Command, at: CommandIndexAndTime): Outcome
   /**
    * Returns the current state in parts. The first part is read at once. Later parts are read while commands are
    * applied, and must not reflect those commands. A part's buffer may be reused for the next part.
@@ -27,13 +27,13 @@ export interface StateMachine<Command, Outcome> {
   /** Whether a command is refused while the disk is full. Default: all are. */
   takesRoom?(command: Command): boolean
   /** If set, members compare hashes of their state, and a member that differs from the majority shuts down. */
-  readonly content?: StateContent | undefined
+  readonly content?: HashableState | undefined
   /** For state that changes when time passes, such as leases. */
-  readonly deadlines?: Deadlines<Command> | undefined
+  readonly deadlines?: ExpiryHooks<Command> | undefined
 }
 
 /** The state as bytes that are the same on all members. */
-export type StateContent = {
+export type HashableState = {
   /** Increase it when the encoding changes. Only members with the same version are compared. */
   readonly version: number
   /** The state in chunks, for hashing. They are read like those of `snapshot`, and may be the same chunks. */
@@ -41,7 +41,7 @@ export type StateContent = {
 }
 
 /** When a deadline has passed, the leader proposes a command; at most twice a second. */
-export type Deadlines<Command> = {
+export type ExpiryHooks<Command> = {
   /** The earliest deadline in cluster time, if there is one. */
   readonly nextMs: () => number | undefined
   /** The command that expires everything that is due at this time. */
@@ -52,7 +52,7 @@ export type Deadlines<Command> = {
  * Encodes commands directly into the memory that the threads share. The proposing member applies the original object,
  * so a command must not be mutated, and `decode` must return an equal one.
  */
-export type InPlaceCodec<Command> = {
+export type ZeroCopyCommandCodec<Command> = {
   /** An upper bound for the encoded size of a command. */
   readonly encodedSizeMax: (command: Command) => number
   /** Writes a command, and returns the offset after it. */

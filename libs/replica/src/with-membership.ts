@@ -3,9 +3,9 @@
  * of the two it is for, and the first part of each snapshot is the list. Format: docs/formats/entry.md.
  */
 import { assert } from '@cluster/prelude'
-import type { Founder } from './founding.ts'
+import type { InitialMember } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
-import type { InPlaceCodec, StateMachine } from './state-machine.ts'
+import type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'
 
 /**
  * Encodes commands as bytes. Every member applies the result of `decode`, including the one that proposed the command.
@@ -23,22 +23,22 @@ export type Member = {
   readonly hasStarted: boolean
 }
 
-export const envelopeKind = {
+export const commandEnvelopeKind = {
   /** A command for the application's state machine. */
   command: 1,
   /** A member announces that it has started. The content is its `Member` as JSON. */
   started: 2,
 } as const
 
-export type Envelope = { readonly kind: number; readonly content: Uint8Array }
+export type CommandEnvelope = { readonly kind: number; readonly content: Uint8Array }
 
 /**
  * The result of applying a wrapped command. Undefined if it updated the member list instead of the application's state.
  */
-export type EnvelopeOutcome<Outcome> = { readonly outcome: Outcome } | undefined
+export type CommandEnvelopeResult<Outcome> = { readonly outcome: Outcome } | undefined
 
-export type WithMembership<Outcome> = {
-  readonly machine: StateMachine<Envelope, EnvelopeOutcome<Outcome>>
+export type StateMachineWithMembers<Outcome> = {
+  readonly machine: StateMachine<CommandEnvelope, CommandEnvelopeResult<Outcome>>
   readonly membership: MembershipStore
   readonly members: () => readonly Member[]
 }
@@ -55,7 +55,7 @@ export const jsonCodec = {
   decode: <Value>(bytes: Uint8Array): Value => JSON.parse(utf8.decode.decode(bytes)),
 }
 
-export const envelopeCodec: InPlaceCodec<Envelope> = {
+export const commandEnvelopeCodec: ZeroCopyCommandCodec<CommandEnvelope> = {
   encodedSizeMax: ({ content }) => 1 + content.length,
   heldBytesOf: ({ content }) => content.length,
   encode: ({ kind, content }, bytes, offset) => {
@@ -64,7 +64,7 @@ export const envelopeCodec: InPlaceCodec<Envelope> = {
     return offset + 1 + content.length
   },
   decode: (bytes) => {
-    const kind = Object.values(envelopeKind).find((known) => known === bytes[0])
+    const kind = Object.values(commandEnvelopeKind).find((known) => known === bytes[0])
     if (kind === undefined) throw new Error(`it is of kind ${bytes[0]}`)
     return { kind, content: bytes.slice(1) }
   },
@@ -72,20 +72,20 @@ export const envelopeCodec: InPlaceCodec<Envelope> = {
 
 type Listed = { readonly members: readonly Member[]; readonly removed: readonly string[] }
 
-export function withMembership<Command, Outcome>(
+export function wrapWithMemberList<Command, Outcome>(
   inner: StateMachine<Command, Outcome>,
   codec: Codec<Command>,
-): WithMembership<Outcome> {
+): StateMachineWithMembers<Outcome> {
   let listed: Listed = { members: [], removed: [] }
   const allBut = (id: string): readonly Member[] => listed.members.filter((member) => member.id !== id)
   const put = (member: Member): void => {
     if (listed.removed.includes(member.id)) return
     listed = { ...listed, members: [...allBut(member.id), member].sort((left, right) => (left.id < right.id ? -1 : 1)) }
   }
-  const add = ({ id, peerUrls: [url = ''] }: Founder): void => {
+  const add = ({ id, peerUrls: [url = ''] }: InitialMember): void => {
     if (!listed.members.some((member) => member.id === id)) put({ id, url, hasStarted: false })
   }
-  const update = ({ id, peerUrls: [url = ''] }: Founder): void => {
+  const update = ({ id, peerUrls: [url = ''] }: InitialMember): void => {
     const member = listed.members.find((one) => one.id === id)
     if (member !== undefined) put({ ...member, url })
   }
@@ -112,10 +112,10 @@ export function withMembership<Command, Outcome>(
   }
 
   const { deadlines } = inner
-  const machine: StateMachine<Envelope, EnvelopeOutcome<Outcome>> = {
+  const machine: StateMachine<CommandEnvelope, CommandEnvelopeResult<Outcome>> = {
     apply: ({ kind, content }, at) => {
-      if (kind === envelopeKind.command) return { outcome: inner.apply(codec.decode(content), at) }
-      if (kind === envelopeKind.started) put(jsonCodec.decode(content))
+      if (kind === commandEnvelopeKind.command) return { outcome: inner.apply(codec.decode(content), at) }
+      if (kind === commandEnvelopeKind.started) put(jsonCodec.decode(content))
       return undefined
     },
     *snapshot() {
@@ -142,11 +142,14 @@ export function withMembership<Command, Outcome>(
       }
     },
     takesRoom: ({ kind, content }) =>
-      kind === envelopeKind.command && inner.takesRoom?.(codec.decode(content)) !== false,
+      kind === commandEnvelopeKind.command && inner.takesRoom?.(codec.decode(content)) !== false,
     content: inner.content,
     deadlines: deadlines && {
       nextMs: () => deadlines.nextMs(),
-      commandAt: (timeMs) => ({ kind: envelopeKind.command, content: codec.encode(deadlines.commandAt(timeMs)) }),
+      commandAt: (timeMs) => ({
+        kind: commandEnvelopeKind.command,
+        content: codec.encode(deadlines.commandAt(timeMs)),
+      }),
     },
   }
   return { machine, membership, members: () => listed.members }

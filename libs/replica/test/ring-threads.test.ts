@@ -4,7 +4,7 @@ import { type Built, buildEntries } from '@cluster/testing/support/build-entries
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { MessageReceiver } from '../src/threads/records.ts'
 import { createRingMemory, RingReader } from '../src/threads/ring.ts'
-import { createWake, createWakeMemory, sleepAsync } from '../src/threads/wake.ts'
+import { createFutexWord, createThreadWaker, waitForWakeAsync } from '../src/threads/wake.ts'
 import type { ProducerData } from './ring-producer.ts'
 
 let built: Built
@@ -18,7 +18,7 @@ it.each([
   ['some larger than a record', 3000, 9000, 2],
   ['some larger than the ring', 200, 60_000, 3],
 ])('two threads lose no record, no piece and no wake-up: %s', async (_, count, sizeBytesMax, seed) => {
-  const [ownWord, otherWord] = [createWakeMemory(), createWakeMemory()]
+  const [ownWord, otherWord] = [createFutexWord(), createFutexWord()]
   const ring = createRingMemory(16_384, 'shared')
   const workerData: ProducerData = { ring, ownWord, otherWord, seed, count, sizeBytesMax }
   const worker = new Worker(built.file('producer'), { workerData })
@@ -26,7 +26,7 @@ it.each([
     worker.on('error', reject)
     worker.on('exit', () => resolve())
   })
-  const receiver = new MessageReceiver(new RingReader(ring, createWake(ownWord)))
+  const receiver = new MessageReceiver(new RingReader(ring, createThreadWaker(ownWord)))
   const word = new Int32Array(otherWord)
   const random = seededRandom(seed)
   for (let number = 0; number < count; ) {
@@ -41,7 +41,8 @@ it.each([
       if (number % 7 === 0) receiver.reader.release(receiver.reader.position)
     }
     receiver.reader.release(receiver.reader.position)
-    if (number < count) await new Promise<void>((resolve) => sleepAsync(word, () => receiver.reader.hasNext(), resolve))
+    if (number < count)
+      await new Promise<void>((resolve) => waitForWakeAsync(word, () => receiver.reader.hasNext(), resolve))
   }
   await exited
   expect(receiver.next()).toBe(false)

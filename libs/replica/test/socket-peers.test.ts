@@ -1,9 +1,9 @@
-import { type FrameReception, openFrames, serveFrames } from '@cluster/http'
+import { type FrameStreamAdmission, openFrameStream, serveFrameStreams } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft'
 import { afterEach, expect, it } from 'vitest'
 import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'
 import type { MembershipView, PeerMessage } from '../src/transport/peers.ts'
-import { openSocketPeers, type SocketPeers } from '../src/transport/socket-peers.ts'
+import { openSocketTransport, type SocketTransport } from '../src/transport/socket-peers.ts'
 
 const listen = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
 const closers: (() => Promise<void>)[] = []
@@ -11,8 +11,8 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()))
 })
 
-async function open(silenceTimeoutMs?: number): Promise<SocketPeers> {
-  const peers = await openSocketPeers({ listen: [{ address: listen }], say: () => undefined, silenceTimeoutMs })
+async function open(silenceTimeoutMs?: number): Promise<SocketTransport> {
+  const peers = await openSocketTransport({ listen: [{ address: listen }], say: () => undefined, silenceTimeoutMs })
   closers.push(peers.close)
   return peers
 }
@@ -27,7 +27,7 @@ const newsOf = (self: string, urls: Readonly<Record<string, string>>): Membershi
   rendered: '[]',
 })
 const status = { term: 1, commit: 2, lastIndex: 2, voters: [] }
-const urlOf = (peers: SocketPeers): string => peers.listeners[0]?.url ?? ''
+const urlOf = (peers: SocketTransport): string => peers.listeners[0]?.url ?? ''
 const ping = (from: string, to: string): PeerMessage => ({ type: 'heartbeat', from, to, term: 1, commit: 0, round: 1 })
 const generous = { timeout: 20_000, interval: 10 }
 
@@ -36,7 +36,7 @@ it('answers a leader of which this member has not heard yet', async () => {
   late.know(newsOf('a1', { a1: urlOf(late) }), () => status)
   leader.know(newsOf('d4', { a1: urlOf(late), d4: urlOf(leader) }), () => status)
   // Again and again, as Raft does: a message is lost with a stream that takes too long to open.
-  const talk = (from: SocketPeers, to: SocketPeers, message: PeerMessage) => () => {
+  const talk = (from: SocketTransport, to: SocketTransport, message: PeerMessage) => () => {
     from.send(message)
     return to.take()
   }
@@ -46,12 +46,12 @@ it('answers a leader of which this member has not heard yet', async () => {
 
 it('opens streams anew on which nothing comes back, as after a cut', async () => {
   let opened = 0
-  const receive = (): FrameReception => {
+  const receive = (): FrameStreamAdmission => {
     opened += 1
     return { kind: 'accept', onFrame: () => undefined, onClose: () => undefined }
   }
   const protocol = 'cluster-peer'
-  const silent = await serveFrames({ listen, protocol, frameBytesMax: 1000, receive, answer: () => undefined })
+  const silent = await serveFrameStreams({ listen, protocol, frameBytesMax: 1000, receive, answer: () => undefined })
   closers.push(() => silent.close(0))
   const peers = await open(50)
   peers.know(newsOf('a1', { b2: silent.url }), () => status)
@@ -66,7 +66,7 @@ it('opens streams anew on which nothing comes back, as after a cut', async () =>
 
 it('speaks version 1 to a member that knows no other, and leaves out what is newer', async () => {
   const heard: string[] = []
-  const old = await serveFrames({
+  const old = await serveFrameStreams({
     ...{ listen, protocol: 'cluster-peer', frameBytesMax: 1000, answer: () => undefined },
     receive: (headers) =>
       headers['x-format'] === '1'
@@ -94,7 +94,7 @@ it('hears from a stream only what its member says, and of nobody that it is excl
     const onClose = (): void => {
       isClosed = true
     }
-    const stream = await openFrames({
+    const stream = await openFrameStream({
       url: urlOf(peers),
       protocol: 'cluster-peer',
       headers,
@@ -118,8 +118,8 @@ it.each([
   [409, 'member a1 of cluster c1 has lost its log', undefined],
   [410, 'member a1 was removed from cluster c1', 'removed'],
 ])('a member with a log that is refused with %i "%s" reports the exclusion %s', async (code, reason, why) => {
-  const receive = (): FrameReception => ({ kind: 'refuse', status: code, reason })
-  const other = await serveFrames({
+  const receive = (): FrameStreamAdmission => ({ kind: 'refuse', status: code, reason })
+  const other = await serveFrameStreams({
     listen,
     protocol: 'cluster-peer',
     frameBytesMax: 1000,

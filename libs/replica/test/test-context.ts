@@ -1,7 +1,7 @@
 /** Real `Raft` members a, b and c, of which a leads, for tests of single components of the consensus thread. */
 import { firstSnapshot, type MemberId, Raft } from '@cluster/raft'
 import type { ConsensusContext } from '../src/consensus/context.ts'
-import type { ConsensusToApply } from '../src/threads/messages.ts'
+import type { ConsensusToApplyMessage } from '../src/threads/messages.ts'
 import type { PeerMessage } from '../src/transport/peers.ts'
 
 export function createTestCluster() {
@@ -9,7 +9,7 @@ export function createTestCluster() {
   const open = (id: MemberId) => {
     const raft = new Raft({ id, random: { next: () => 0 }, snapshot: firstSnapshot(ids) })
     const sent: PeerMessage[] = []
-    const notified: ConsensusToApply[] = []
+    const notified: ConsensusToApplyMessage[] = []
     const time = { ticks: 0 }
     const context: ConsensusContext = {
       raft,

@@ -1,12 +1,12 @@
 /** Applies the engine's tasks to a cluster state, with the same preconditions as the writes to the store. */
-import type { ClusterState, ClusterTask } from './model.ts'
+import type { ClusterState, EngineTask } from './model.ts'
 
 /**
  * The state after the tasks: a unit is unscheduled only if it still is on that machine, and scheduled only if it is
  * on none, as the conditional writes of the engine are. Tasks on units that the state does not have act on
  * `orphanTargets`.
  */
-export function applyTasks(state: ClusterState, tasks: readonly ClusterTask[]): ClusterState {
+export function applyTasks(state: ClusterState, tasks: readonly EngineTask[]): ClusterState {
   const placed = state.units.flatMap(({ name, machine }) => (machine === undefined ? [] : [[name, machine] as const]))
   const orphans = (state.orphanTargets ?? []).map(({ unit, machine }) => [unit, machine] as const)
   const targets = new Map<string, string>([...orphans, ...placed])

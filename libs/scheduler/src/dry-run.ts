@@ -3,13 +3,13 @@
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { LoadChanges } from './indexes/machine-table.ts'
-import type { ClusterChange, ClusterTask, Unit } from './model.ts'
+import type { ClusterChange, EngineTask, Unit } from './model.ts'
 import { compareText } from './order.ts'
 
 /** The result of planning after a change. */
-export type Replan = {
+export type ReplanResult = {
   /** In execution order; the same tasks that `planCluster` returns for the changed state. */
-  readonly tasks: readonly ClusterTask[]
+  readonly tasks: readonly EngineTask[]
   /** Units that should run and have lost their live machine, or are new and found none. In name order. */
   readonly newlyUnplaced: readonly string[]
   /** Units that were unplaced and now have a machine, should no longer run, or were removed. In name order. */
@@ -17,7 +17,7 @@ export type Replan = {
 }
 
 /** The result of a dry run. */
-export type DryRun = Replan & {
+export type DryRun = ReplanResult & {
   /** Units that would get another machine, in task order. `from` is absent if the unit had none. */
   readonly moves: readonly { readonly unit: string; readonly from?: string | undefined; readonly to: string }[]
   /**
@@ -32,7 +32,7 @@ export type DryRun = Replan & {
 }
 
 /** Plans the changes and restores the model afterwards. @param plan plans the model's current state */
-export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => Replan): DryRun {
+export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => ReplanResult): DryRun {
   const { dirty, machines, stored, units } = model
   const { review } = dirty
   const orphans = [...stored.orphans]
@@ -110,7 +110,7 @@ function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterCha
     const entry = units.byName(name)
     return entry === undefined
       ? { kind: 'remove-unit', unit: name }
-      : { kind: 'put-unit', unit: unitWithMachine(entry) }
+      : { kind: 'put-unit', unit: unitWithPlannedMachine(entry) }
   }
   const id = change.kind === 'put-machine' ? change.machine.id : change.machine
   const machine = machines.byId(id)?.machine
@@ -119,7 +119,7 @@ function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterCha
 }
 
 /** The unit with the machine that it has after all planned tasks are done. */
-export const unitWithMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
+export const unitWithPlannedMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
   unit.machine === storedMachine ? unit : { ...unit, machine: storedMachine }
 
 function changedLoads(notes: LoadChanges, { machines }: ClusterModel): DryRun['loads'] {

@@ -5,34 +5,46 @@
  * @packageDocumentation
  */
 
-export type { DryRun, Replan } from './dry-run.ts'
+export type { DryRun, ReplanResult } from './dry-run.ts'
 export { SchedulerError, type SchedulerErrorCode } from './errors.ts'
 export { explain } from './explain/explain.ts'
-export type { ExplainOptions, Explanation, MachineExplanation, PeerState, Situation } from './explain/explanation.ts'
+export type {
+  ExplainOptions,
+  Explanation,
+  MachineExplanation,
+  MachineOfPeerState,
+  PlacementStatus,
+} from './explain/explanation.ts'
 export { findRemedies, type Remedy, type RemedyAction, type RemedyLimits, remedyText } from './explain/remedies.ts'
 export {
   explainUnplaced,
-  type LossOutcome,
-  type LossProgress,
-  loseMachines,
-  type MachineSets,
+  findWorstMachineLoss,
+  type LossScenarioSelector,
+  type LossSimulationProgress,
+  type MachineLossOutcome,
+  machineLossChanges,
   whatIf,
-  worstLoss,
 } from './explain/what-if.ts'
-export type { ClusterChange, ClusterState, ClusterTask, Machine, Placement, TargetState, Unit } from './model.ts'
+export type { ClusterChange, ClusterState, EngineTask, Machine, Placement, TargetState, Unit } from './model.ts'
 export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
-export { type UnitData, type UnitFromTextOptions, type UnitOptions, unitFromData, unitFromText } from './unit-from.ts'
+export {
+  type UnitFromTextOptions,
+  type UnitRegistryFields,
+  type UnitRequirementsSpec,
+  unitFromData,
+  unitFromText,
+} from './unit-from.ts'
 
 // For sibling packages that run a cluster or analyse one.
 
 export { applyTasks } from './apply-tasks.ts'
 export { verdictText } from './explain/explanation-lines.ts'
 export { findMachineOfCycles } from './explain/machine-of-cycles.ts'
-export { createRuleLines, type RuleLine, type TextOf } from './explain/rule-line.ts'
-export { machineSets, plannerAfter, whatIfLost } from './explain/what-if.ts'
+export { createDecidingLineFinder, type DecidingUnitFileLine, type UnitTextLookup } from './explain/rule-line.ts'
+export { enumerateLossScenarios, plannerAfterChanges, simulateMachineLosses } from './explain/what-if.ts'
 export {
-  type AgentState,
+  type AgentUnitState,
   type CurrentUnit,
   isTargetState,
   type MachineTask,
@@ -42,19 +54,19 @@ export {
 export { createPlannerYielding } from './planner.ts'
 export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
 export {
+  applyRescheduleBrake,
   type BrakeDecision,
-  type BrakeHistory,
-  type BrakePolicy,
   type BrakeReason,
-  type BrakeSituation,
-  brake,
-  brakeText,
   defaultBrakePolicy,
+  type RescheduleBrakeHistory,
+  type RescheduleBrakeInput,
+  type RescheduleBrakePolicy,
+  renderBrakeReason,
 } from './rules/brake.ts'
 export { checkPlacement, checkPlan, type PlanViolation } from './rules/check-plan.ts'
-export { drainMachines, isNotDrained, withoutDrained } from './rules/drain.ts'
+export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
 export { type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
-export type { MachineVerdict, Verdict } from './rules/placement-rules.ts'
+export type { MachineVerdict, PlacementVerdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'
-export { type MachineTarget, type OwnMachine, targetUnits } from './rules/target-units.ts'
+export { type LocalMachine, type MachineTargetUnits, targetUnits } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

@@ -16,7 +16,7 @@ export type Machine = {
   readonly metadata: Readonly<Record<string, string>>
   /** A cordoned machine keeps its units and gets no further scheduled ones. */
   readonly isCordoned?: boolean | undefined
-  /** A drained machine's units are moved to other machines; see `withoutDrained`. */
+  /** A drained machine's units are moved to other machines; see `withoutDrainedMachines`. */
   readonly isDrained?: boolean | undefined
 }
 
@@ -52,7 +52,7 @@ export type ClusterState = {
 export type Placement = { readonly unit: string; readonly machine: string }
 
 /** One write of the engine, with the reason that it logs. */
-export type ClusterTask = {
+export type EngineTask = {
   readonly kind: 'schedule' | 'unschedule'
   readonly unit: string
   readonly machine: string
@@ -60,7 +60,7 @@ export type ClusterTask = {
 }
 
 /** The state that the agent has brought a unit to. systemd's own state may differ. */
-export type AgentState = 'inactive' | 'loaded' | 'launched'
+export type AgentUnitState = 'inactive' | 'loaded' | 'launched'
 
 /** A unit as this machine should have it. */
 export type TargetUnit = Pick<Unit, 'name' | 'targetState' | 'unknownTargetState' | 'hash'> & {
@@ -71,7 +71,7 @@ export type TargetUnit = Pick<Unit, 'name' | 'targetState' | 'unknownTargetState
 /** A unit as this machine has it. */
 export type CurrentUnit = {
   readonly name: string
-  readonly state: AgentState
+  readonly state: AgentUnitState
   /** Hash of the text on disk. Absent if the file cannot be read, which counts as different from every hash. */
   readonly hash?: string | undefined
   /** Hash of the text that the unit was launched with, if it differs from the one on disk. */

@@ -1,13 +1,13 @@
 /** The engine's decision: which units to schedule and unschedule. Rules: docs/rules/fleet.md §5.4. */
 import { createClusterModel } from './indexes/cluster-model.ts'
-import type { ClusterState, ClusterTask } from './model.ts'
+import type { ClusterState, EngineTask } from './model.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
 import { planTasks } from './rules/decide.ts'
 
 /** The engine's tasks, and the placement that results from them. */
 export type ClusterPlan = {
   /** In execution order. */
-  readonly tasks: readonly ClusterTask[]
+  readonly tasks: readonly EngineTask[]
   /** The machine of every scheduled unit after the tasks, in name order. */
   readonly placement: ReadonlyMap<string, string>
   /**

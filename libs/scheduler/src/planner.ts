@@ -3,7 +3,7 @@
  * affects. Under every policy the result equals a plan from scratch.
  */
 
-import { type DryRun, dryRun, type Replan, unitWithMachine } from './dry-run.ts'
+import { type DryRun, dryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { compareByName } from './indexes/entries.ts'
 import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
@@ -16,20 +16,20 @@ import { type MachineVerdict, verdictsPerMachine } from './rules/placement-rules
 /** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
 export type Planner = {
   /** The plan for the initial state. */
-  readonly firstPlan: Replan
+  readonly firstPlan: ReplanResult
   /**
    * Applies a change and returns the new tasks. The planner assumes that all tasks that it returns are carried out.
    *
    * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. A new glob also visits each
    * name that it matches, and a global unit each machine.
    */
-  readonly apply: (change: ClusterChange) => Replan
+  readonly apply: (change: ClusterChange) => ReplanResult
   /** Like `apply` for several changes, with one plan after the last of them. */
-  readonly applyAll: (changes: Iterable<ClusterChange>) => Replan
+  readonly applyAll: (changes: Iterable<ClusterChange>) => ReplanResult
   /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
   readonly attempt: (changes: readonly ClusterChange[]) => DryRun
   /** Plans another round without any change, for policies that plan one round at a time. */
-  readonly round: () => Replan
+  readonly round: () => ReplanResult
   /** The unit, with its machine after all planned tasks. */
   readonly unitByName: (name: string) => Unit | undefined
   /** The unit's machine after all planned tasks. */
@@ -86,12 +86,12 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     if (!isReviewQueuePruned) pruneReviewQueue(model)
     isReviewQueuePruned = true
   }
-  const planOnly = (): Replan => {
+  const planOnly = (): ReplanResult => {
     const tasks = planTasks(model)
     const { newly, noLonger } = stored.updateUnplaced()
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
-  const planAfter = (changes: Iterable<ClusterChange>): Replan => {
+  const planAfter = (changes: Iterable<ClusterChange>): ReplanResult => {
     pruneOnce()
     for (const change of changes) model.apply(change)
     const replan = planOnly()
@@ -109,7 +109,7 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     round: () => planAfter([]),
     unitByName(name) {
       const entry = units.byName(name)
-      return entry && unitWithMachine(entry)
+      return entry && unitWithPlannedMachine(entry)
     },
     placeOf: (name) => units.byName(name)?.storedMachine,
     loadOf: (machine) => machines.byId(machine)?.load,
@@ -123,7 +123,7 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     unplaced: () => [...stored.unplaced].sort(compareByName).map(({ unit: { name } }) => name),
     state: () => ({
       machines: machines.inOrder.map(({ machine }) => machine),
-      units: Array.from(units, unitWithMachine),
+      units: Array.from(units, unitWithPlannedMachine),
       orphanTargets: Array.from(stored.orphans, ([unit, machine]) => ({ unit, machine })).sort((one, other) =>
         compareText(one.unit, other.unit),
       ),

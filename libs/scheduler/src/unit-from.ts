@@ -1,10 +1,10 @@
 /** Units for planning: from the text of a file, or from data. */
-import { checkUnitName, parseFleetName, readUnit, type UnitRules } from '@cluster/unit-file'
+import { checkUnitName, parseFleetName, readUnit, type UnitParserDialect } from '@cluster/unit-file'
 import { SchedulerError } from './errors.ts'
 import type { TargetState, Unit } from './model.ts'
 
 /** The properties of a unit that are not in its file. */
-export type UnitOptions = {
+export type UnitRegistryFields = {
   /** Default `launched`, or `inactive` for a template. */
   readonly targetState?: TargetState | undefined
   /** The machine that the unit is already scheduled on. */
@@ -12,7 +12,7 @@ export type UnitOptions = {
 }
 
 /** `rules` selects the parser: `cluster` (default) reads as fleetd does, `fleet` exactly as fleet 1.0. */
-export type UnitFromTextOptions = UnitOptions & { readonly rules?: UnitRules | undefined }
+export type UnitFromTextOptions = UnitRegistryFields & { readonly rules?: UnitParserDialect | undefined }
 
 /**
  * Parses a unit file into a unit, with the requirements and hash that fleetd would compute.
@@ -35,7 +35,7 @@ export function unitFromText(
 }
 
 /** A unit's placement requirements as data. Names and globs include the suffix: `web@*.service`. */
-export type UnitData = {
+export type UnitRequirementsSpec = {
   /** A machine ID, or its first 8 characters. */
   readonly machineId?: string | undefined
   /** Units that must be on the same machine. */
@@ -57,8 +57,15 @@ export type UnitData = {
  */
 export function unitFromData(
   name: string,
-  { machineId, machineOf = [], metadata = {}, conflicts = [], replaces = [], global = false }: UnitData = {},
-  options: UnitOptions = {},
+  {
+    machineId,
+    machineOf = [],
+    metadata = {},
+    conflicts = [],
+    replaces = [],
+    global = false,
+  }: UnitRequirementsSpec = {},
+  options: UnitRegistryFields = {},
 ): Unit {
   const allowed = Object.entries(metadata).map(([key, values]) => [key, [values].flat()] as const)
   const requirements = { machineId, machineOf, metadata: new Map(allowed), conflicts, replaces, global }
@@ -68,7 +75,7 @@ export function unitFromData(
 function unitOf(
   name: string,
   content: Pick<Unit, 'hash' | 'requirements'>,
-  { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitOptions,
+  { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitRegistryFields,
 ): Unit {
   const checked = checkUnitName(name)
   if (checked.ok) return { name, targetState, ...content, machine }

@@ -1,10 +1,10 @@
 import {
   applyTasks,
   type ClusterState,
-  type ClusterTask,
   checkPlacement,
   checkPlan,
   defaultPolicy,
+  type EngineTask,
   type PlanViolation,
   planCluster,
   type Unit,
@@ -17,7 +17,7 @@ import { clusters } from './random-clusters.ts'
 /** A cluster, the tasks to do in it, and what is wrong with that. */
 type Injected = {
   readonly state: ClusterState
-  readonly tasks: readonly ClusterTask[]
+  readonly tasks: readonly EngineTask[]
   readonly found: Partial<PlanViolation>
 }
 
@@ -34,7 +34,7 @@ const requirements: Unit['requirements'] = {
 }
 const bare: Unit = { name: 'bare.service', hash: '11', targetState: 'launched', requirements, machine: 'spare' }
 
-const task = (kind: ClusterTask['kind'], unit: string, machine: string): ClusterTask => ({
+const task = (kind: EngineTask['kind'], unit: string, machine: string): EngineTask => ({
   kind,
   unit,
   machine,

@@ -2,20 +2,20 @@
  * fleet's engine and agent a second time, as docs/rules/fleet.md §5.2 to §5.4 and §6.1 read when taken word by word:
  * every decision builds the view of all machines anew and compares all names. Only to check the planner against.
  */
-import type { ClusterState, ClusterTask, Machine, Unit } from '@cluster/scheduler'
+import type { ClusterState, EngineTask, Machine, Unit } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file'
 
 type Jobs = Map<string, { readonly unit: Unit; target: string | undefined }>
 type View = { readonly machine: Machine; readonly units: readonly Unit[] }
 type Ability = { readonly able: 'yes' | 'no' | 'replace'; readonly text: string; readonly other?: string }
 
-export function naiveRound(state: ClusterState): readonly ClusterTask[] {
+export function naiveRound(state: ClusterState): readonly EngineTask[] {
   const sorted = byName(state.units)
   const jobs: Jobs = new Map(
     sorted.flatMap((unit) => (unit.requirements.global ? [] : [[unit.name, { unit, target: unit.machine }]])),
   )
   const views = (): readonly View[] => machineViews(state, jobs)
-  const tasks: ClusterTask[] = []
+  const tasks: EngineTask[] = []
 
   for (const [name, job] of jobs) {
     if (job.target === undefined) continue

@@ -1,5 +1,5 @@
 import {
-  type AgentState,
+  type AgentUnitState,
   applyTasks,
   type CurrentUnit,
   checkPlacement,
@@ -218,7 +218,7 @@ const currents: fc.Arbitrary<readonly CurrentUnit[]> = fc.uniqueArray(
   fc
     .record({
       name: fc.constantFrom('a.service', 'b.service', 'g.service', 'web@1.service', 'stray.service'),
-      state: fc.constantFrom<AgentState>('inactive', 'loaded', 'launched'),
+      state: fc.constantFrom<AgentUnitState>('inactive', 'loaded', 'launched'),
       hash: fc.option(fc.constantFrom('11', '22'), { nil: undefined }),
     })
     .map(({ hash, ...unit }) => ({ ...unit, ...(hash === undefined ? {} : { hash }) })),

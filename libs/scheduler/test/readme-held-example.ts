@@ -2,10 +2,10 @@ import {
   createPlanner,
   explainUnplaced,
   findRemedies,
-  loseMachines,
+  findWorstMachineLoss,
+  machineLossChanges,
   remedyText,
   unitFromText,
-  worstLoss,
 } from '@cluster/scheduler'
 
 const text = '[X-Fleet]\nMachineMetadata=disk=ssd\nConflicts=db@*.service\n'
@@ -14,7 +14,7 @@ const units = ['db@1.service', 'db@2.service'].map((name) => unitFromText(name, 
 const planner = createPlanner({ machines, units })
 planner.apply({ kind: 'put-unit', unit: unitFromText('db@3.service', text) })
 for (const remedy of findRemedies(planner, 'db@3.service')) console.log('remedy:', remedyText(remedy))
-const { failing, total, worst } = worstLoss(planner, { kind: 'any', count: 1 })
+const { failing, total, worst } = findWorstMachineLoss(planner, { kind: 'any', count: 1 })
 console.log(`${failing} of ${total} machines are needed, ${worst?.machines.join()} most. Without it these wait:`)
-for (const { lines } of explainUnplaced(planner, loseMachines(worst?.machines ?? []), { textOf: () => text }))
+for (const { lines } of explainUnplaced(planner, machineLossChanges(worst?.machines ?? []), { textOf: () => text }))
   console.log(lines.join('\n'))

@@ -3,12 +3,12 @@ import {
   type ClusterChange,
   createPlanner,
   defaultPolicy,
-  machineSets,
+  enumerateLossScenarios,
   type Policy,
   planCluster,
+  simulateMachineLosses,
   type Unit,
   whatIf,
-  whatIfLost,
 } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
@@ -147,11 +147,11 @@ it('loses sets of machines as losing each of them does, and names the worst', ()
   fc.assert(
     fc.property(clusters, fc.integer({ min: 1, max: 3 }), policies, (start, count, policy) => {
       const planner = createPlanner(start, policy)
-      const { total, sets } = machineSets(start.machines, { kind: 'any', count })
+      const { total, sets } = enumerateLossScenarios(start.machines, { kind: 'any', count })
       const all = [...sets]
       expect(all.length).toBe(total)
       expect(new Set(all.map((each) => each.join())).size).toBe(total)
-      const steps = [...whatIfLost(planner, { total, sets })]
+      const steps = [...simulateMachineLosses(planner, { total, sets })]
       expect(steps.map(({ done }) => done)).toEqual(total === 0 ? [0] : all.map((_, index) => index + 1))
       const outcomes = all.map((machines) =>
         whatIf(
@@ -175,8 +175,14 @@ it('loses sets of machines as losing each of them does, and names the worst', ()
 
 it('takes the machines of a zone together', () => {
   const machines = ['a', 'b', 'a'].map((zone, index) => ({ id: `m${index}`, metadata: { zone } }))
-  expect(machineSets(machines, { kind: 'metadata', key: 'zone' })).toEqual({ total: 2, sets: [['m0', 'm2'], ['m1']] })
-  expect(machineSets(machines, { kind: 'metadata', key: 'zone', value: 'b' })).toEqual({ total: 1, sets: [['m1']] })
-  expect(machineSets(machines, { kind: 'metadata', key: 'rack' }).total).toBe(0)
-  expect(machineSets(machines, { kind: 'any', count: 4 }).total).toBe(0)
+  expect(enumerateLossScenarios(machines, { kind: 'metadata', key: 'zone' })).toEqual({
+    total: 2,
+    sets: [['m0', 'm2'], ['m1']],
+  })
+  expect(enumerateLossScenarios(machines, { kind: 'metadata', key: 'zone', value: 'b' })).toEqual({
+    total: 1,
+    sets: [['m1']],
+  })
+  expect(enumerateLossScenarios(machines, { kind: 'metadata', key: 'rack' }).total).toBe(0)
+  expect(enumerateLossScenarios(machines, { kind: 'any', count: 4 }).total).toBe(0)
 })

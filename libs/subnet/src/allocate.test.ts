@@ -2,13 +2,13 @@ import { type Random, seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import {
   type Allocation,
-  type AllocationAnswer,
   type AllocationPolicy,
+  type AllocationStepResult,
   beginAllocation,
   continueAllocation,
-  defaultPolicy,
-  flannel09Policy,
-  isFinished,
+  defaultAllocationPolicy,
+  flannelV09AllocationPolicy,
+  isAllocationFinished,
 } from './allocate.ts'
 import { parseIp4, parseIp6, toIp4, toIp6 } from './ip-net.ts'
 import { parseSubnetKey, readLease, type Subnet, subnetKey } from './lease.ts'
@@ -41,16 +41,16 @@ function lease(key: string, owner: string): ListedLease {
 /** All subnets of the small network, one of them in two halves. */
 const full = ['10.5.1.0-24', '10.5.2.0-25', '10.5.2.128-25', '10.5.3.0-24'].map(theirs)
 
-const listed = (...leases: readonly ListedLease[]): AllocationAnswer => ({ kind: 'listed', listing: { leases } })
-const done: AllocationAnswer = { kind: 'done' }
-const conflict: AllocationAnswer = { kind: 'conflict' }
+const listed = (...leases: readonly ListedLease[]): AllocationStepResult => ({ kind: 'listed', listing: { leases } })
+const done: AllocationStepResult = { kind: 'done' }
+const conflict: AllocationStepResult = { kind: 'conflict' }
 const lowest: Random = { next: () => 0 }
 
 /** The steps that the answers lead to, the one that is left last. */
 function play(
   applicant: Partial<SubnetRequest>,
-  answers: readonly AllocationAnswer[],
-  policy: AllocationPolicy = { ...defaultPolicy, pauseMs: 0 },
+  answers: readonly AllocationStepResult[],
+  policy: AllocationPolicy = { ...defaultAllocationPolicy, pauseMs: 0 },
 ): readonly string[] {
   let allocation: Allocation = beginAllocation({ config: small, publicIp, ...applicant }, policy)
   const steps = [shown(allocation)]
@@ -254,12 +254,12 @@ describe('without IPv4', () => {
 
 describe('policies', () => {
   it('of the original end after ten lost races', () => {
-    const steps = play({}, Array.from({ length: 10 }, () => [listed(), conflict]).flat(), flannel09Policy)
+    const steps = play({}, Array.from({ length: 10 }, () => [listed(), conflict]).flat(), flannelV09AllocationPolicy)
     expect(steps.filter((step) => step.startsWith('create')).length).toBe(10)
     expect(steps.at(-1)).toBe('subnet/max-retries: Max retries reached trying to acquire a subnet')
   })
   it('of the original end when nobody answers', () =>
-    expect(play({}, [{ kind: 'no-answer', text: 'refused' }], flannel09Policy).at(-1)).toBe(
+    expect(play({}, [{ kind: 'no-answer', text: 'refused' }], flannelV09AllocationPolicy).at(-1)).toBe(
       'subnet/no-answer: refused',
     ))
   it('of ours look again when nobody answers, whatever was asked', () =>
@@ -288,7 +288,7 @@ describe('the end', () => {
     let allocation: Allocation = beginAllocation({ config: small, publicIp })
     for (const answer of [listed(mine('10.5.2.0-24')), done])
       allocation = continueAllocation(allocation, answer, lowest)
-    expect(isFinished(allocation)).toBe(true)
+    expect(isAllocationFinished(allocation)).toBe(true)
     expect(continueAllocation(allocation, listed(), lowest)).toBe(allocation)
   })
 })

@@ -14,7 +14,7 @@ import type { SubnetCandidate } from './free-subnets.ts'
 import { describeSubnet, leaseTtlSeconds, type Subnet } from './lease.ts'
 import {
   type AllocationPlan,
-  findOlderOverlap,
+  findOlderOverlappingLease,
   isOwnLease,
   type LeaseListing,
   type ListedLease,
@@ -38,7 +38,7 @@ export type AllocationPolicy = {
 }
 
 /** The default policy: jittered backoff, no limit on attempts, and confirmation after a create. */
-export const defaultPolicy: AllocationPolicy = {
+export const defaultAllocationPolicy: AllocationPolicy = {
   confirms: true,
   deletesFirst: false,
   retriesNoAnswer: true,
@@ -47,7 +47,7 @@ export const defaultPolicy: AllocationPolicy = {
 }
 
 /** The policy of flanneld 0.9: ten attempts without a delay. */
-export const flannel09Policy: AllocationPolicy = {
+export const flannelV09AllocationPolicy: AllocationPolicy = {
   attemptsMax: 10,
   confirms: false,
   deletesFirst: true,
@@ -91,7 +91,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
 type Acquired = Extract<AllocationStep, { readonly kind: 'acquired' }>
 
 /** The result of the last step. */
-export type AllocationAnswer<Listed extends ListedLease = ListedLease> =
+export type AllocationStepResult<Listed extends ListedLease = ListedLease> =
   | { readonly kind: 'listed'; readonly listing: LeaseListing<Listed> }
   | { readonly kind: 'done' }
   /** The condition did not hold, nothing was written. `isGone`: the key does not exist. */
@@ -117,22 +117,23 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
 /** Starts an allocation. The first step is `list`. */
 export function beginAllocation<Listed extends ListedLease>(
   applicant: SubnetRequest,
-  policy = defaultPolicy,
+  policy = defaultAllocationPolicy,
 ): Allocation<Listed> {
   return { step: { kind: 'list' }, applicant, policy, following: [], obsolete: [], attempts: 0, lost: [] }
 }
 
 /** Whether the allocation has ended, with a subnet or with an error. */
-export const isFinished = ({ step }: Allocation): boolean => step.kind === 'acquired' || step.kind === 'failed'
+export const isAllocationFinished = ({ step }: Allocation): boolean =>
+  step.kind === 'acquired' || step.kind === 'failed'
 
 /** Advances an allocation with the result of its current step. A finished allocation is returned unchanged. */
 export function continueAllocation<Listed extends ListedLease>(
   allocation: Allocation<Listed>,
-  answer: AllocationAnswer<Listed>,
+  answer: AllocationStepResult<Listed>,
   random: Random,
 ): Allocation<Listed> {
   const { step, policy, unconfirmed, lost } = allocation
-  if (isFinished(allocation)) return allocation
+  if (isAllocationFinished(allocation)) return allocation
   return match({ step, answer })
     .returnType<Allocation<Listed>>()
     .with({ answer: { kind: 'no-answer' } }, ({ answer: { text } }) => afterNoAnswer(allocation, text, random))
@@ -219,7 +220,7 @@ function confirm<Listed extends ListedLease>(
   const { applicant } = allocation
   const own = listing.leases.find((lease) => lease.key === created.key && isOwnLease(applicant, lease))
   if (own === undefined) return again(allocation, `${created.key} was gone before it was confirmed`, random)
-  const rival = findOlderOverlap(applicant, listing, own)
+  const rival = findOlderOverlappingLease(applicant, listing, own)
   if (rival === undefined) return settled(allocation, created)
   const reason = `${describeSubnet(created.subnet)} overlaps ${describeSubnet(rival.subnet)} of another machine, giving way`
   const lost = [...allocation.lost, created.key]

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest'
-import { backendOptions } from './backend-options.ts'
+import { parseBackendOptions } from './backend-options.ts'
 import { parseNetworkConfig } from './network-config.ts'
 
 const options = (backend: string) => {
   const reading = parseNetworkConfig(`{"Network":"10.5.0.0/16","Backend":${backend}}`)
   if (!reading.ok) throw new Error(reading.error.message)
-  const read = backendOptions(reading.value.config)
+  const read = parseBackendOptions(reading.value.config)
   return read.ok ? read.value : `${read.error.kind}: ${read.error.message}`
 }
 
 const vxlan = { type: 'vxlan', vni: 1, port: 0, gbp: false, directRouting: false, learning: false }
 
-describe('backendOptions', () => {
+describe('parseBackendOptions', () => {
   it.each([
     ['{"Type":"udp"}', { type: 'udp', port: 8285 }],
     ['{"Type":"UDP","port":7890}', { type: 'udp', port: 7890 }],

@@ -26,10 +26,10 @@ export type VxlanOptions = {
 export type HostGwOptions = { readonly type: 'host-gw' }
 
 /** The alloc backend, which only allocates subnets, has no options. */
-export type AllocOptions = { readonly type: 'alloc' }
+export type AllocBackendOptions = { readonly type: 'alloc' }
 
 /** The options of each backend in the network configuration. */
-export type BackendOptions = UdpOptions | VxlanOptions | HostGwOptions | AllocOptions
+export type BackendOptions = UdpOptions | VxlanOptions | HostGwOptions | AllocBackendOptions
 
 /** The supported backends. */
 export const backendTypes = ['alloc', 'host-gw', 'udp', 'vxlan'] as const
@@ -42,7 +42,7 @@ const elsewhere = ['ali-vpc', 'aws-vpc', 'extension', 'gce', 'ipip', 'ipsec', 't
  * @returns `bad-backend` for an unknown or unsupported type, or an invalid option. Unknown options are ignored, as in
  *   the original flannel.
  */
-export function backendOptions(
+export function parseBackendOptions(
   config: Pick<NetworkConfig, 'backend' | 'backendType'>,
 ): Result<BackendOptions, ConfigProblem> {
   const type = config.backendType.toLowerCase()

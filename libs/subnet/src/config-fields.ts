@@ -18,7 +18,7 @@ import {
   toNet4,
   unsetIp4,
 } from './ip-net.ts'
-import { findJsonFault, lineAndColumn } from './json-fault.ts'
+import { findJsonSyntaxError, lineAndColumn } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, jsonMembers, knownJsonMembers, matchFieldName, parseJson } from './json-text.ts'
 import { stripQuotes } from './lease.ts'
 
@@ -33,7 +33,7 @@ export type ConfigProblem = {
 }
 
 /** The differences in validation between flannel releases. */
-export type ProfileRules = {
+export type FlannelVersionRules = {
   /**
    * `loose` checks only that a subnet fits into the network. `strict` also requires four subnets, aligned bounds and
    * valid lengths.
@@ -48,7 +48,7 @@ export type ProfileRules = {
 }
 
 /** The settings of one address family as written; length 0 and address 0 mean "not set". */
-export type FamilyFields<Net, Ip> = {
+export type IpFamilyConfigFields<Net, Ip> = {
   readonly network: Net
   readonly subnetLength: number
   readonly subnetMin: Ip
@@ -60,8 +60,8 @@ export type ConfigFields = {
   readonly enableIpv4: boolean
   readonly enableIpv6: boolean
   readonly enableNftables: boolean
-  readonly ipv4: FamilyFields<Net4, Ip4>
-  readonly ipv6: FamilyFields<Net6 | undefined, Ip6>
+  readonly ipv4: IpFamilyConfigFields<Net4, Ip4>
+  readonly ipv6: IpFamilyConfigFields<Net6 | undefined, Ip6>
   readonly backendText?: string | undefined
 }
 
@@ -122,9 +122,9 @@ const ipv6Readers: typeof readers = {
 const nftablesReaders: typeof readers = { EnableNFTables: readSwitch('enableNftables') }
 
 /** Parses the network configuration's fields that the selected flannel release knows, and ignores the others. */
-export function parseConfigFields(text: string, rules: ProfileRules): Result<ConfigFields, ConfigProblem> {
+export function parseConfigFields(text: string, rules: FlannelVersionRules): Result<ConfigFields, ConfigProblem> {
   if (text.length > configLengthMax) return badJson(`the configuration is longer than ${configLengthMax} characters`)
-  const fault = findJsonFault(text)
+  const fault = findJsonSyntaxError(text)
   if (fault !== undefined) return badJson(`the configuration is not JSON: ${fault.text}`, fault.hint)
   if (isTooDeep(text)) return badJson(`the configuration has more than ${jsonDepthMax} levels`)
   const value = parseJson(text)
@@ -157,7 +157,7 @@ const settingNames = Object.keys({ ...readers, ...ipv6Readers, ...nftablesReader
 /**
  * A warning for each field that no flannel release knows. The original ignores such fields, so they cannot be errors.
  */
-export function unknownSettings(text: string): readonly string[] {
+export function unknownFieldWarnings(text: string): readonly string[] {
   if (text.length > configLengthMax || !isJsonObject(parseJson(text))) return []
   const unknown = jsonMembers(text).filter(({ name }) => matchFieldName(settingNames, name) === undefined)
   const words = unknown.slice(0, unknownNamedMax).map(({ name, at }) => {
@@ -170,7 +170,7 @@ export function unknownSettings(text: string): readonly string[] {
 }
 
 /** Parses the `Backend` object into its type and its fields. */
-export function readBackend(
+export function parseBackendField(
   text: string | undefined,
 ): Result<{ readonly backendType: string; readonly backend: JsonObject }, ConfigProblem> {
   if (text === undefined) return ok({ backendType: 'udp', backend: {} })

@@ -4,7 +4,7 @@ import {
   podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
-  renderPodmanDefault,
+  renderPodmanDefaultNetwork,
 } from './container-options.ts'
 import { parseEnvFile, parseSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
@@ -93,7 +93,7 @@ describe('podman', () => {
 })
 
 it('containers: the default network of podman has the subnet, too', () =>
-  expect(JSON.parse(renderPodmanDefault(envOf(sample)))).toMatchObject({
+  expect(JSON.parse(renderPodmanDefaultNetwork(envOf(sample)))).toMatchObject({
     name: 'podman',
     subnets: [{ subnet: '10.1.74.0/24', gateway: '10.1.74.1' }],
     options: { mtu: '1472' },

@@ -79,7 +79,7 @@ export type ContainerNetwork = {
 }
 
 /** The default names of the bridge and of the podman network. */
-export const containerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'overlay' }
+export const defaultContainerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'overlay' }
 
 /**
  * The arguments of the `podman` command that creates a network for this machine's subnet.
@@ -89,7 +89,7 @@ export const containerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'o
  */
 export function podmanCreateArguments(
   env: SubnetEnv,
-  { bridge, name }: ContainerNetwork = containerNetwork,
+  { bridge, name }: ContainerNetwork = defaultContainerNetwork,
 ): readonly string[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   return [
@@ -112,7 +112,7 @@ export function podmanCreateArguments(
  * `--network`. podman manages it, so ports are published. It also masquerades, so other machines see this machine's
  * address.
  */
-export function renderPodmanDefault({ subnet, ipv6Subnet, mtu }: SubnetEnv): string {
+export function renderPodmanDefaultNetwork({ subnet, ipv6Subnet, mtu }: SubnetEnv): string {
   const network = {
     name: 'podman',
     // podman recognises its default network by this ID.
@@ -142,7 +142,7 @@ export type RenderedFile = { readonly path: string; readonly text: string }
 export function renderNspawnFiles(
   env: SubnetEnv,
   containers: readonly string[] = [],
-  { bridge }: Pick<ContainerNetwork, 'bridge'> = containerNetwork,
+  { bridge }: Pick<ContainerNetwork, 'bridge'> = defaultContainerNetwork,
 ): readonly RenderedFile[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   const network = [

@@ -1,7 +1,7 @@
 import { seededRandom } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { candidatesMax, pickFreeSubnet } from './free-subnets.ts'
+import { pickFreeSubnet, subnetCandidatesMax } from './free-subnets.ts'
 import { formatNet4, formatNet6, parseNet4, parseNet6, toIp4, toNet4 } from './ip-net.ts'
 import { describeSubnet, type Subnet, subnetsOverlap } from './lease.ts'
 import { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
@@ -14,7 +14,7 @@ const configOf = (members: Readonly<Record<string, unknown>>): NetworkConfig => 
 
 /** All that can be drawn, by drawing at every point of the scale. */
 const drawable = (config: NetworkConfig, taken: readonly Subnet[]): readonly string[] => {
-  const points = Array.from({ length: 2 * candidatesMax }, (_, index) => index / (2 * candidatesMax))
+  const points = Array.from({ length: 2 * subnetCandidatesMax }, (_, index) => index / (2 * subnetCandidatesMax))
   const drawn = points.flatMap((point) => pickFreeSubnet(config, taken, { next: () => point }) ?? [])
   return [...new Set(drawn.map(({ subnet }) => describeSubnet(subnet)))]
 }
@@ -22,7 +22,11 @@ const drawable = (config: NetworkConfig, taken: readonly Subnet[]): readonly str
 /** The rule as it is told, step by step. */
 function naive({ subnetMin, subnetMax, subnetLength }: NetworkConfig, taken: readonly Subnet[]): readonly string[] {
   const free: string[] = []
-  for (let ip: number = subnetMin; ip <= subnetMax && free.length < candidatesMax; ip += 2 ** (32 - subnetLength)) {
+  for (
+    let ip: number = subnetMin;
+    ip <= subnetMax && free.length < subnetCandidatesMax;
+    ip += 2 ** (32 - subnetLength)
+  ) {
     const v4 = toNet4(toIp4(ip), subnetLength)
     if (!taken.some((other) => subnetsOverlap({ v4 }, other))) free.push(formatNet4(v4))
   }

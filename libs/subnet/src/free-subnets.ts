@@ -6,7 +6,7 @@ import { type Subnet, subnetKey } from './lease.ts'
 import type { NetworkConfig } from './network-config.ts'
 
 /** At most this many free subnets are candidates, lowest first, so that leases stay dense at the low end. */
-export const candidatesMax = 100
+export const subnetCandidatesMax = 100
 
 /** A subnet and its key in the store. They differ only if SubnetMin is not aligned, which only flannel 0.9 allows. */
 export type SubnetCandidate = { readonly subnet: Subnet; readonly key: string }
@@ -45,7 +45,7 @@ export function lowestFreeSubnets(
   bits: 32 | 128,
   bounds: SubnetBounds,
   taken: readonly (Net4 | Net6)[],
-  countMax = candidatesMax,
+  countMax = subnetCandidatesMax,
 ): readonly bigint[] {
   const sizeOf = (length: number): bigint => 1n << BigInt(bits - length)
   const [min, max, size] = [BigInt(bounds.subnetMin), BigInt(bounds.subnetMax), sizeOf(bounds.subnetLength)]

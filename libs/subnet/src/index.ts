@@ -7,11 +7,11 @@
 
 export {
   type Allocation,
-  type AllocationAnswer,
   type AllocationStep,
+  type AllocationStepResult,
   beginAllocation,
   continueAllocation,
-  isFinished,
+  isAllocationFinished,
 } from './allocate.ts'
 export { allocateSubnets } from './allocate-subnets.ts'
 export type { ConfigProblem } from './config-fields.ts'
@@ -19,7 +19,7 @@ export {
   podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
-  renderPodmanDefault,
+  renderPodmanDefaultNetwork,
 } from './container-options.ts'
 export { defaultNetworkPrefix, defaultSubnetFile } from './defaults.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
@@ -42,11 +42,11 @@ export {
   parseNet6,
 } from './ip-net.ts'
 export {
-  encodeAttributes,
+  encodeLeaseAttributes,
   type Lease,
   type LeaseAttributes,
   type ParsedLease,
-  parseAttributes,
+  parseLeaseAttributes,
   parseSubnetKey,
   readLease,
   type Subnet,
@@ -60,25 +60,25 @@ export {
   planAllocation,
   type SubnetRequest,
 } from './plan-allocation.ts'
-export { leaseEndMs, renewalDelayMs } from './renewal.ts'
+export { leaseExpiryMs, renewalDelayMs } from './renewal.ts'
 export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
 // For sibling packages, and for the tests that compare with recorded flannel behaviour.
 
-export { type AllocationPolicy, flannel09Policy } from './allocate.ts'
-export { backendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
+export { type AllocationPolicy, flannelV09AllocationPolicy } from './allocate.ts'
+export { parseBackendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
 export { configLengthMax } from './config-fields.ts'
-export { addressCount4, isMachineAddress, toIp4, unsetIp4 } from './ip-net.ts'
+export { addressCount4, isUnicastHostAddress, toIp4, unsetIp4 } from './ip-net.ts'
 export { jsonDepthMax } from './json-text.ts'
 export {
   describeSubnet,
-  type LeaseFault,
+  type InvalidLeaseReason,
   leaseTtlSeconds,
   leaseValueLengthMax,
   sameSubnet,
   subnetsOverlap,
 } from './lease.ts'
 export { networkConflicts } from './local-conflicts.ts'
-export type { ConfigProfile } from './network-config.ts'
+export type { ConfigValidationProfile } from './network-config.ts'
 export { coversWholeNetwork } from './plan-allocation.ts'
-export { parseEnvFile, previousSubnet } from './subnet-env.ts'
+export { parseEnvFile, parsePreviousSubnet } from './subnet-env.ts'

@@ -31,7 +31,7 @@ export const toIp6 = (value: bigint): Ip6 => BigInt.asUintN(128, value) as Ip6
 export const unsetIp4 = toIp4(0)
 
 /** Whether an address can belong to another machine: it is not unset, loopback, multicast, reserved or broadcast. */
-export const isMachineAddress = (ip: Ip4): boolean => {
+export const isUnicastHostAddress = (ip: Ip4): boolean => {
   const first = Math.floor(ip / 2 ** 24)
   return first !== 0 && first !== 127 && first < 224
 }

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { findJsonFault } from './json-fault.ts'
+import { findJsonSyntaxError } from './json-fault.ts'
 import { parseJson } from './json-text.ts'
 
 const told = (text: string): string => {
-  const fault = findJsonFault(text)
+  const fault = findJsonSyntaxError(text)
   return fault === undefined ? 'JSON' : [fault.text, ...(fault.hint === undefined ? [] : [fault.hint])].join(' | ')
 }
 
@@ -69,10 +69,11 @@ describe('what is wrong with a text has its place', () => {
       )
     fc.assert(
       fc.property(fc.oneof(json, damaged, fc.string()), (text) => {
-        expect(findJsonFault(text) === undefined).toBe(parseJson(text) !== undefined)
+        expect(findJsonSyntaxError(text) === undefined).toBe(parseJson(text) !== undefined)
       }),
     )
   })
 
-  it('nested as deep as it is long', () => expect(findJsonFault('['.repeat(100_000))?.text).toMatch(/column 100001/))
+  it('nested as deep as it is long', () =>
+    expect(findJsonSyntaxError('['.repeat(100_000))?.text).toMatch(/column 100001/))
 })

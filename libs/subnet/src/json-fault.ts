@@ -5,7 +5,7 @@
 import { formatCodePoint } from '@cluster/prelude'
 
 /** The first syntax error in a text. */
-export type JsonFault = {
+export type JsonSyntaxError = {
   /** `line 1, column 2: expected a name in double quotes, found “ (U+201C)` */
   readonly text: string
   /** A suggested fix, if there is one. */
@@ -33,7 +33,7 @@ const remedies: readonly (readonly [found: RegExp, hint: string])[] = [
 ]
 
 /** Finds the first syntax error; `undefined` for valid JSON. */
-export function findJsonFault(text: string): JsonFault | undefined {
+export function findJsonSyntaxError(text: string): JsonSyntaxError | undefined {
   const stop = scan(text)
   if (stop === undefined) return undefined
   // A typographic quote inside a string causes an error only later, so report the quote itself.

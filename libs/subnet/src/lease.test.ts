@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest'
 import { parseIp4, parseIp6, toIp4, toIp6, toNet4, toNet6 } from './ip-net.ts'
 import {
   describeSubnet,
-  encodeAttributes,
+  encodeLeaseAttributes,
   type LeaseAttributes,
   leaseValueLengthMax,
-  parseAttributes,
+  parseLeaseAttributes,
   parseSubnetKey,
   readLease,
   type Subnet,
@@ -81,12 +81,12 @@ describe('values', () => {
   it('read what they say', () =>
     fc.assert(
       fc.property(attributes, (one) => {
-        expect(parseAttributes(encodeAttributes(one))).toEqual(one)
+        expect(parseLeaseAttributes(encodeLeaseAttributes(one))).toEqual(one)
       }),
     ))
   it('have the members and the order of the original', () =>
     expect(
-      encodeAttributes({
+      encodeLeaseAttributes({
         publicIp: ip('192.0.2.7'),
         publicIpv6: parseIp6('2001:db8::7') ?? toIp6(0n),
         backendType: 'vxlan',
@@ -106,21 +106,22 @@ describe('values', () => {
     ['a bad IPv6 owner', '{"PublicIP":"192.0.2.7","PublicIPv6":"x"}'],
     ['a type that is a number', '{"PublicIP":"192.0.2.7","BackendType":1}'],
     ['too long a value', `{"PublicIP":"192.0.2.7","BackendData":"${'x'.repeat(leaseValueLengthMax)}"}`],
-  ])('%s: no attributes', (_, text) => expect(parseAttributes(text)).toBeUndefined())
+  ])('%s: no attributes', (_, text) => expect(parseLeaseAttributes(text)).toBeUndefined())
   it('say the same however they are spelled', () =>
     fc.assert(
       fc.property(attributes, (one) => {
-        const text = encodeAttributes(one)
+        const text = encodeLeaseAttributes(one)
         // An unknown member with an escape in it takes the careful way.
-        expect(parseAttributes(`{"x":"\\u0061",${text.slice(1)}`)).toEqual(parseAttributes(text))
+        expect(parseLeaseAttributes(`{"x":"\\u0061",${text.slice(1)}`)).toEqual(parseLeaseAttributes(text))
       }),
     ))
   it('heed the last of two members, and every bad address', () => {
-    expect(parseAttributes('{"PublicIP":"192.0.2.7","publicip":"192.0.2.8"}')?.publicIp).toBe(ip('192.0.2.8'))
-    expect(parseAttributes('{"PublicIP":"x","PublicIP":"192.0.2.8"}')).toBeUndefined()
+    expect(parseLeaseAttributes('{"PublicIP":"192.0.2.7","publicip":"192.0.2.8"}')?.publicIp).toBe(ip('192.0.2.8'))
+    expect(parseLeaseAttributes('{"PublicIP":"x","PublicIP":"192.0.2.8"}')).toBeUndefined()
   })
-  it('name nobody without PublicIP', () => expect(parseAttributes('null')).toEqual({ publicIp: 0, backendType: '' }))
-  it('take any text', () => fc.assert(fc.property(fc.string(), (text) => void parseAttributes(text))))
+  it('name nobody without PublicIP', () =>
+    expect(parseLeaseAttributes('null')).toEqual({ publicIp: 0, backendType: '' }))
+  it('take any text', () => fc.assert(fc.property(fc.string(), (text) => void parseLeaseAttributes(text))))
 })
 
 describe('readLease', () => {

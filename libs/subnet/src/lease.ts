@@ -21,7 +21,7 @@ import {
   toNet6,
   unsetIp4,
 } from './ip-net.ts'
-import { findJsonFault } from './json-fault.ts'
+import { findJsonSyntaxError } from './json-fault.ts'
 import { isTooDeep, jsonDepthMax, knownJsonMembers, parseJson } from './json-text.ts'
 
 /** The subnet of one machine: IPv4, IPv6, or both. */
@@ -91,7 +91,7 @@ export const describeSubnet = ({ v4, v6 }: Subnet): string =>
   [v4 && formatNet4(v4), v6 && formatNet6(v6)].filter((text) => text !== undefined).join(' and ')
 
 /** Encodes the value of a lease exactly as the original flannel does: same field order, same escapes. */
-export function encodeAttributes(attributes: LeaseAttributes): string {
+export function encodeLeaseAttributes(attributes: LeaseAttributes): string {
   const { publicIp, publicIpv6, backendType, backendData, backendV6Data } = attributes
   return renderGoJson({
     PublicIP: formatIp4(publicIp),
@@ -108,7 +108,7 @@ const members = ['PublicIP', 'PublicIPv6', 'BackendType', 'BackendData', 'Backen
  * Parses the value of a lease; `undefined` if the original flannel would reject it, or if it is longer than
  * `leaseValueLengthMax`. `null` and an object without PublicIP give the owner `0.0.0.0`.
  */
-export function parseAttributes(text: string): LeaseAttributes | undefined {
+export function parseLeaseAttributes(text: string): LeaseAttributes | undefined {
   if (text.length > leaseValueLengthMax) return undefined
   const value = parseJson(text)
   if (value === null) return { publicIp: unsetIp4, backendType: '' }
@@ -169,7 +169,7 @@ function withMember(
 export const stripQuotes = (text: string): string => text.replace(/^"+|"+$/g, '')
 
 /** Why an entry is not a valid lease. Logs and status show one example of each kind. */
-export type LeaseFault =
+export type InvalidLeaseReason =
   | 'key'
   | 'empty-prefix'
   | 'prefix'
@@ -187,9 +187,9 @@ export type ParsedLease =
   | (InvalidEntry & { readonly kind: 'blocked'; readonly subnet: Subnet })
   | (InvalidEntry & { readonly kind: 'junk' })
 
-type InvalidEntry = { readonly key: string; readonly fault: LeaseFault; readonly reason: string }
+type InvalidEntry = { readonly key: string; readonly fault: InvalidLeaseReason; readonly reason: string }
 
-function keyFaultOf(key: string): { readonly fault: LeaseFault; readonly reason: string } {
+function keyFaultOf(key: string): { readonly fault: InvalidLeaseReason; readonly reason: string } {
   const prefix = /^[\d.]+-(\d+)$/.exec(key)?.[1]
   if (prefix === undefined) return { fault: 'key', reason: 'the key is no subnet' }
   return Number(prefix) === 0
@@ -207,13 +207,19 @@ export function readLease(entry: {
   const { key, value, ttlSeconds } = entry
   const subnet = parseSubnetKey(key)
   if (subnet === undefined) return { kind: 'junk', key, ...keyFaultOf(key) }
-  const blocked = (fault: LeaseFault, reason: string): ParsedLease => ({ kind: 'blocked', key, subnet, fault, reason })
+  const blocked = (fault: InvalidLeaseReason, reason: string): ParsedLease => ({
+    kind: 'blocked',
+    key,
+    subnet,
+    fault,
+    reason,
+  })
   if (value.length > leaseValueLengthMax)
     return blocked('length', `the value is longer than ${leaseValueLengthMax} characters`)
   if (isTooDeep(value)) return blocked('depth', `the value has more than ${jsonDepthMax} levels`)
-  const attributes = parseAttributes(value)
+  const attributes = parseLeaseAttributes(value)
   if (attributes === undefined) {
-    const fault = findJsonFault(value)
+    const fault = findJsonSyntaxError(value)
     return fault === undefined
       ? blocked('owner', 'the value names no owner')
       : blocked('json', `the value is not JSON: ${fault.text}`)

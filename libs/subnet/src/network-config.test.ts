@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatIp4, formatIp6, formatNet4 } from './ip-net.ts'
-import { type ConfigProfile, parseNetworkConfig } from './network-config.ts'
+import { type ConfigValidationProfile, parseNetworkConfig } from './network-config.ts'
 
-const read = (text: string, profile?: ConfigProfile) => {
+const read = (text: string, profile?: ConfigValidationProfile) => {
   const reading = parseNetworkConfig(text, profile)
   if (!reading.ok) throw new Error(`${reading.error.kind}: ${reading.error.message}`)
   return reading.value
 }
 
-const problem = (text: string, profile?: ConfigProfile) => {
+const problem = (text: string, profile?: ConfigValidationProfile) => {
   const reading = parseNetworkConfig(text, profile)
   return reading.ok ? undefined : reading.error
 }
@@ -137,7 +137,7 @@ describe('text', () => {
       'IPv6Network',
       'x',
     )
-    const profiles = fc.constantFrom<ConfigProfile>('ours', 'v0.9.1', 'v0.17.0', 'v0.20.2', 'v0.28.9')
+    const profiles = fc.constantFrom<ConfigValidationProfile>('ours', 'v0.9.1', 'v0.17.0', 'v0.20.2', 'v0.28.9')
     fc.assert(
       fc.property(fc.dictionary(names, values), fc.string(), profiles, (object, text, profile) => {
         parseNetworkConfig(JSON.stringify(object), profile)

@@ -7,16 +7,16 @@ import type { JsonObject } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type ConfigProblem,
-  type ProfileRules,
+  type FlannelVersionRules,
+  parseBackendField,
   parseConfigFields,
-  readBackend,
-  unknownSettings,
+  unknownFieldWarnings,
 } from './config-fields.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
 import { validateIpv4, validateIpv6 } from './network-rules.ts'
 
 /** The validation rules to apply: ours, or those of a flannel release. `v0.9.1` covers 0.2 to 0.9. */
-export type ConfigProfile = 'ours' | 'v0.9.1' | 'v0.17.0' | 'v0.20.2' | 'v0.28.9'
+export type ConfigValidationProfile = 'ours' | 'v0.9.1' | 'v0.17.0' | 'v0.20.2' | 'v0.28.9'
 
 /** The IPv6 half of a configuration. */
 export type Ipv6Config = {
@@ -53,7 +53,7 @@ export type NetworkConfig = {
 /** A parsed configuration, with warnings for the operator. */
 export type ParsedNetworkConfig = { readonly config: NetworkConfig; readonly warnings: readonly string[] }
 
-const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
+const profiles: Readonly<Record<ConfigValidationProfile, FlannelVersionRules>> = {
   ours: { sanity: 'strict', needsNetwork: true, ipv6: true, nftables: true, lowerCase: false },
   'v0.9.1': { sanity: 'loose', needsNetwork: false, ipv6: false, nftables: false, lowerCase: false },
   'v0.17.0': { sanity: 'strict', needsNetwork: false, ipv6: true, nftables: false, lowerCase: false },
@@ -67,12 +67,12 @@ const profiles: Readonly<Record<ConfigProfile, ProfileRules>> = {
  */
 export function parseNetworkConfig(
   text: string,
-  profile: ConfigProfile = 'ours',
+  profile: ConfigValidationProfile = 'ours',
 ): Result<ParsedNetworkConfig, ConfigProblem> {
   const reading = parseUnder(text, profiles[profile])
   if (profile !== 'ours') return reading.ok ? ok({ config: reading.value, warnings: [] }) : reading
   const original = parseUnder(text, profiles['v0.9.1'])
-  const unknown = unknownSettings(text)
+  const unknown = unknownFieldWarnings(text)
   if (reading.ok) return ok({ config: reading.value, warnings: [...warningsOf(reading.value, original), ...unknown] })
   const { error } = reading
   const difference = original.ok ? ' (flanneld 0.9 accepts this text; we do not)' : ''
@@ -99,7 +99,7 @@ function warningsOf(config: NetworkConfig, original: Result<NetworkConfig, Confi
   return warnings
 }
 
-function parseUnder(text: string, rules: ProfileRules): Result<NetworkConfig, ConfigProblem> {
+function parseUnder(text: string, rules: FlannelVersionRules): Result<NetworkConfig, ConfigProblem> {
   const read = parseConfigFields(text, rules)
   if (!read.ok) return read
   const { enableIpv4, enableIpv6, enableNftables, backendText } = read.value
@@ -107,7 +107,7 @@ function parseUnder(text: string, rules: ProfileRules): Result<NetworkConfig, Co
   if (!ipv4.ok) return ipv4
   const ipv6 = enableIpv6 ? validateIpv6(read.value.ipv6, rules) : ok(undefined)
   if (!ipv6.ok) return ipv6
-  const backend = readBackend(backendText)
+  const backend = parseBackendField(backendText)
   if (!backend.ok) return backend
   return ok({ enableIpv4, ...ipv4.value, ipv6: ipv6.value, enableNftables, ...backend.value, backendText })
 }

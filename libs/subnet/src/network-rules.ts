@@ -3,7 +3,7 @@
  * (docs/rules/flannel.md §2). IPv4 and IPv6 share the code, with addresses as `bigint`.
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import type { ConfigProblem, FamilyFields, ProfileRules } from './config-fields.ts'
+import type { ConfigProblem, FlannelVersionRules, IpFamilyConfigFields } from './config-fields.ts'
 import { formatIp4, formatIp6, type Ip4, type Ip6, type Net4, type Net6, toIp4, toIp6 } from './ip-net.ts'
 
 /** The names and limits of an address family. */
@@ -22,12 +22,12 @@ const ipv6: Family = { bits: 128, prefix: 'IPv6', format: (ip) => formatIp6(toIp
 
 const asIp4 = (ip: bigint): Ip4 => toIp4(Number(ip))
 
-type Numbers = FamilyFields<{ readonly ip: bigint; readonly length: number }, bigint>
+type Numbers = IpFamilyConfigFields<{ readonly ip: bigint; readonly length: number }, bigint>
 
-type Ipv4Members = FamilyFields<Net4, Ip4>
+type Ipv4Members = IpFamilyConfigFields<Net4, Ip4>
 
 /** Validates the IPv4 settings, and fills in defaults. */
-export function validateIpv4(members: Ipv4Members, rules: ProfileRules): Result<Ipv4Members, ConfigProblem> {
+export function validateIpv4(members: Ipv4Members, rules: FlannelVersionRules): Result<Ipv4Members, ConfigProblem> {
   const { network } = members
   if (rules.needsNetwork && network.ip === 0 && network.length === 0) return noNetwork('Network', '10.5.0.0/16')
   const bounds = { subnetMin: BigInt(members.subnetMin), subnetMax: BigInt(members.subnetMax) }
@@ -39,9 +39,9 @@ export function validateIpv4(members: Ipv4Members, rules: ProfileRules): Result<
 
 /** Validates the IPv6 settings, and fills in defaults. */
 export function validateIpv6(
-  members: FamilyFields<Net6 | undefined, Ip6>,
-  rules: ProfileRules,
-): Result<FamilyFields<Net6, Ip6>, ConfigProblem> {
+  members: IpFamilyConfigFields<Net6 | undefined, Ip6>,
+  rules: FlannelVersionRules,
+): Result<IpFamilyConfigFields<Net6, Ip6>, ConfigProblem> {
   const { network } = members
   if (network === undefined || (network.ip === 0n && network.length === 0))
     return noNetwork('IPv6Network', 'fc00:5::/48')
@@ -51,7 +51,7 @@ export function validateIpv6(
   return ok({ network, subnetLength, subnetMin: toIp6(subnetMin), subnetMax: toIp6(subnetMax) })
 }
 
-function validateFamily(members: Numbers, family: Family, rules: ProfileRules): Result<Numbers, ConfigProblem> {
+function validateFamily(members: Numbers, family: Family, rules: FlannelVersionRules): Result<Numbers, ConfigProblem> {
   const { network } = members
   const length =
     rules.sanity === 'loose' ? looseLength(members, family) : strictLength(members, family, rules.lowerCase)

@@ -10,7 +10,7 @@ import {
   formatIp6,
   type Ip4,
   type Ip6,
-  isMachineAddress,
+  isUnicastHostAddress,
   type Net4,
   type Net6,
   toNet4,
@@ -74,7 +74,9 @@ export function planAllocation<Listed extends ListedLease>(
   const own = listing.leases.filter((lease) => isOwnLease(applicant, lease))
   const wanted = own.filter(({ subnet }) => only === undefined || sameSubnet(subnet, only))
   const adopted = wanted.find(
-    (lease) => fitsConfig(lease.subnet, config) && findOlderOverlap(applicant, listing, lease) === undefined,
+    (lease) =>
+      subnetFitsNetworkConfig(lease.subnet, config) &&
+      findOlderOverlappingLease(applicant, listing, lease) === undefined,
   )
   const owner = describeOwner(applicant)
   if (adopted !== undefined) {
@@ -88,7 +90,7 @@ export function planAllocation<Listed extends ListedLease>(
   const previous = only ?? applicant.previous
   if (
     previous !== undefined &&
-    fitsConfig(previous, config) &&
+    subnetFitsNetworkConfig(previous, config) &&
     isUnused(previous) &&
     !lost.includes(subnetKey(previous))
   ) {
@@ -116,7 +118,7 @@ export const isOwnLease = ({ config, publicIp, publicIpv6 }: SubnetRequest, { at
 
 /** Whether the lease has an owner, that is, whether it contains a public IP address. */
 const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
-  config.enableIpv4 ? isMachineAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
+  config.enableIpv4 ? isUnicastHostAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
 /** Whether a subnet covers the whole network. Such a lease is ignored, because it would exhaust every allocator. */
 export const coversWholeNetwork = (
@@ -151,12 +153,12 @@ function foreignSubnets(applicant: SubnetRequest, listing: LeaseListing): readon
   ]
   return [
     ...foreignLeases(applicant, listing).map(({ subnet }) => subnet),
-    ...nameless.filter((subnet) => fitsConfig(subnet, applicant.config)),
+    ...nameless.filter((subnet) => subnetFitsNetworkConfig(subnet, applicant.config)),
   ]
 }
 
 /** Finds an older lease of another machine that overlaps the given one. */
-export const findOlderOverlap = <Listed extends ListedLease>(
+export const findOlderOverlappingLease = <Listed extends ListedLease>(
   applicant: SubnetRequest,
   listing: LeaseListing<Listed>,
   { subnet, createdRevision = Number.POSITIVE_INFINITY }: ListedLease,
@@ -168,7 +170,7 @@ export const findOlderOverlap = <Listed extends ListedLease>(
 /**
  * Whether the network configuration allows this subnet: its address families, prefix length, SubnetMin and SubnetMax.
  */
-export function fitsConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
+export function subnetFitsNetworkConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
   if ((v4 !== undefined) !== enableIpv4 || (v6 === undefined) !== (ipv6 === undefined)) return false
   const fits4 =
     v4 === undefined ||
@@ -186,7 +188,7 @@ export function fitsConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: 
 
 function uselessReason({ subnet }: Lease, owner: string, config: NetworkConfig): string {
   const found = `Found lease (${describeSubnet(subnet)}) for current IP (${owner})`
-  return fitsConfig(subnet, config)
+  return subnetFitsNetworkConfig(subnet, config)
     ? `${found} but it overlaps an older lease of another machine, deleting`
     : `${found} but not compatible with current config, deleting`
 }

@@ -3,17 +3,18 @@ import type { Random } from '@cluster/prelude'
 import { leaseTtlSeconds } from './lease.ts'
 
 /** Renewals happen up to this fraction early, at random, so that machines that started together spread out. */
-export const renewalSpread = 0.05
+export const renewalJitterFraction = 0.05
 
 /**
  * The expiry time as the owner sees it. It counts from before the write was sent, so it is never later than the
  * store's.
  * @param sentMs when the write that set the TTL was sent
  */
-export const leaseEndMs = (sentMs: number, ttlSeconds: number = leaseTtlSeconds): number => sentMs + ttlSeconds * 1_000
+export const leaseExpiryMs = (sentMs: number, ttlSeconds: number = leaseTtlSeconds): number =>
+  sentMs + ttlSeconds * 1_000
 
 /**
- * The delay until the next renewal: the time until the margin begins, shortened at random by up to `renewalSpread`. 0
+ * The delay until the next renewal: the time until the margin begins, shortened at random by up to `renewalJitterFraction`. 0
  * if it is due.
  * @param endMs when the lease expires
  * @param marginSeconds how long before expiry to renew; default one hour
@@ -31,5 +32,5 @@ export function renewalDelayMs({
 }): number {
   const leftMs = endMs - nowMs
   const dueMs = leftMs - marginSeconds * 1_000
-  return Math.floor(Math.max(0, dueMs) * (1 - renewalSpread * random.next()))
+  return Math.floor(Math.max(0, dueMs) * (1 - renewalJitterFraction * random.next()))
 }

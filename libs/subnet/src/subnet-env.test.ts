@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { toIp4, toIp6, toNet4, toNet6 } from './ip-net.ts'
 import { describeSubnet } from './lease.ts'
-import { parseEnvFile, parseSubnetEnv, previousSubnet, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
+import { parseEnvFile, parsePreviousSubnet, parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts'
 
 const nets4 = fc
   .tuple(fc.integer({ min: 0, max: 2 ** 32 - 1 }), fc.integer({ min: 1, max: 30 }))
@@ -18,7 +18,7 @@ const envs: fc.Arbitrary<SubnetEnv> = fc.oneof(
 )
 
 const previous = (text: string) => {
-  const reading = previousSubnet(text)
+  const reading = parsePreviousSubnet(text)
   if (!reading.ok) return reading.error.message
   return reading.value === undefined ? undefined : describeSubnet(reading.value)
 }

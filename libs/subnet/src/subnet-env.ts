@@ -78,7 +78,7 @@ export type SubnetEnvProblem = { readonly variable: string; readonly message: st
  *
  * @returns a problem for text that is no subnet, and for several subnets separated by commas
  */
-export function previousSubnet(text: string): Result<Subnet | undefined, SubnetEnvProblem> {
+export function parsePreviousSubnet(text: string): Result<Subnet | undefined, SubnetEnvProblem> {
   const variables = parseEnvFile(text)
   const v4 = readNet(variables, 'FLANNEL_SUBNET', parseNet4)
   if (!v4.ok) return v4
@@ -98,7 +98,7 @@ export function parseSubnetEnv(text: string): Result<SubnetEnv, SubnetEnvProblem
   if (!network.ok) return network
   const ipv6Network = readNet(variables, 'FLANNEL_IPV6_NETWORK', parseNet6)
   if (!ipv6Network.ok) return ipv6Network
-  const subnet = previousSubnet(text)
+  const subnet = parsePreviousSubnet(text)
   if (!subnet.ok) return subnet
   if (subnet.value === undefined) return problem('FLANNEL_SUBNET', 'it is not there')
   const mtu = Number(variables.get('FLANNEL_MTU') ?? Number.NaN)

@@ -2,8 +2,8 @@ import { seededRandom } from '@cluster/prelude'
 import {
   beginAllocation,
   continueAllocation,
-  encodeAttributes,
-  isFinished,
+  encodeLeaseAttributes,
+  isAllocationFinished,
   parseIp4,
   parseNetworkConfig,
   readLease,
@@ -21,7 +21,7 @@ const own = { publicIp, backendType: 'vxlan', backendData: { VNI: 1, VtepMAC: '0
 
 const random = seededRandom(5)
 let allocation = beginAllocation({ config, publicIp })
-while (!isFinished(allocation)) {
+while (!isAllocationFinished(allocation)) {
   const { step } = allocation
   console.log(step.kind, 'reason' in step ? `(${step.reason})` : '')
   if (step.kind === 'list') {
@@ -30,7 +30,7 @@ while (!isFinished(allocation)) {
     allocation = continueAllocation(allocation, { kind: 'listed', listing: { leases } }, random)
     continue
   }
-  if (step.kind === 'create') store.set(step.key, encodeAttributes(own))
+  if (step.kind === 'create') store.set(step.key, encodeLeaseAttributes(own))
   allocation = continueAllocation(allocation, { kind: 'done' }, random)
 }
 

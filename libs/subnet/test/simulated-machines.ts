@@ -6,15 +6,15 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import {
   type Allocation,
-  type AllocationAnswer,
   type AllocationPolicy,
+  type AllocationStepResult,
   beginAllocation,
   continueAllocation,
   describeSubnet,
-  encodeAttributes,
+  encodeLeaseAttributes,
   type LeaseAttributes,
   type ListedLease,
-  leaseEndMs,
+  leaseExpiryMs,
   leaseTtlSeconds,
   type NetworkConfig,
   parseNetworkConfig,
@@ -25,7 +25,7 @@ import {
   subnetsOverlap,
   toIp4,
 } from '@cluster/subnet'
-import { defaultPolicy } from '../src/allocate.ts'
+import { defaultAllocationPolicy } from '../src/allocate.ts'
 import { createLossyStore, createTimeline, type LossyStore, type StoredEntry, type Timeline } from './lossy-store.ts'
 
 /** After a renewal that failed: within a minute, and twice at least before the end. */
@@ -58,7 +58,7 @@ const badHours = 48
 const calmHours = 26
 
 /** One run of up to eight machines. */
-export function simulate(seed: number, policy: AllocationPolicy = defaultPolicy): Run {
+export function simulate(seed: number, policy: AllocationPolicy = defaultAllocationPolicy): Run {
   const random = seededRandom(seed)
   const timeline = createTimeline()
   const store = createLossyStore(timeline, random)
@@ -158,7 +158,7 @@ function createMachine({
   readonly say: (text: string) => void
 }): Machine {
   const attributes: LeaseAttributes = { publicIp, backendType: 'host-gw' }
-  const value = encodeAttributes(attributes)
+  const value = encodeLeaseAttributes(attributes)
   /** Whatever was begun in an earlier life is of no interest. */
   let life = 0
   let file: Subnet | undefined
@@ -205,7 +205,7 @@ function createMachine({
   ): void => {
     const { step } = allocation
     const sentMs = timeline.nowMs()
-    const go = (answer: AllocationAnswer<Listed>, next = written): void =>
+    const go = (answer: AllocationStepResult<Listed>, next = written): void =>
       advance(continueAllocation(allocation, answer, random), next)
     switch (step.kind) {
       case 'list':
@@ -240,7 +240,7 @@ function createMachine({
       }
       case 'acquired': {
         const endMs =
-          step.ttlSeconds === undefined ? Number.POSITIVE_INFINITY : leaseEndMs(written.sentMs, step.ttlSeconds)
+          step.ttlSeconds === undefined ? Number.POSITIVE_INFINITY : leaseExpiryMs(written.sentMs, step.ttlSeconds)
         own({ subnet: step.subnet, key: step.key, revision: written.revision, endMs })
         break
       }
@@ -263,13 +263,13 @@ function createMachine({
     }
     ask({ kind: 'put', key: lease.key, value, onlyIf: lease.revision, ttlSeconds: leaseTtlSeconds }, (answer) => {
       if (answer.kind === 'done') {
-        own({ ...lease, revision: answer.revision, endMs: leaseEndMs(sentMs) })
+        own({ ...lease, revision: answer.revision, endMs: leaseExpiryMs(sentMs) })
       } else if (answer.kind !== 'conflict') {
         later(retryMs(lease.endMs - timeline.nowMs(), random), () => renew(lease))
       } else if (answer.found?.value === value && answer.found.ttlSeconds !== undefined) {
         // An earlier renewal took effect, and its answer was lost.
         const { revision, ttlSeconds } = answer.found
-        own({ ...lease, revision, endMs: leaseEndMs(sentMs, ttlSeconds) })
+        own({ ...lease, revision, endMs: leaseExpiryMs(sentMs, ttlSeconds) })
       } else {
         lose('finds its lease gone')
       }

@@ -1,6 +1,6 @@
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
-import { defaultPolicy } from '../src/allocate.ts'
+import { defaultAllocationPolicy } from '../src/allocate.ts'
 import { simulate } from './simulated-machines.ts'
 
 /** `SUBNET_SEEDS=10000` sets the number of runs. */
@@ -20,7 +20,7 @@ describe('many machines, a lossy store, restarts', () => {
   })
 
   it('do so without the second look: the runs are bad enough to show it', () => {
-    const blind = { ...defaultPolicy, confirms: false }
+    const blind = { ...defaultAllocationPolicy, confirms: false }
     const someSeeds = Array.from({ length: 200 }, (_, seed) => seed)
     expect(someSeeds.some((seed) => simulate(seed, blind).overlap !== undefined)).toBe(true)
   })

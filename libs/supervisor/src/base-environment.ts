@@ -2,7 +2,7 @@
  * The base environment that systemd gives every process: PATH, and for non-root users HOME, LOGNAME, USER and SHELL.
  */
 import { userInfo } from 'node:os'
-import { type Environment, environmentOf, mergeEnvironments } from '@cluster/unit-file'
+import { type Environment, mergeEnvironments, parseEnvAssignments } from '@cluster/unit-file'
 import { defaultPath } from './service/spawn-command.ts'
 import type { SupervisorSettings } from './wire.ts'
 
@@ -11,7 +11,7 @@ export function readBaseEnvironment({ environment }: SupervisorSettings): Enviro
   const { uid, username, homedir, shell } = userInfo()
   const personal = [`HOME=${homedir}`, `LOGNAME=${username}`, `USER=${username}`, `SHELL=${shell ?? '/bin/sh'}`]
   return mergeEnvironments(
-    environmentOf([`PATH=${defaultPath}`, ...(uid === 0 ? [] : personal)]),
+    parseEnvAssignments([`PATH=${defaultPath}`, ...(uid === 0 ? [] : personal)]),
     new Map(Object.entries(environment)),
   )
 }

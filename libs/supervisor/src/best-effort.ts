@@ -4,7 +4,7 @@ import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import * as v from 'valibot'
 
 /** The result of `read`, or undefined if it throws. */
-export function orUndefined<Value>(read: () => Value): Value | undefined {
+export function tryOrUndefined<Value>(read: () => Value): Value | undefined {
   try {
     return read()
   } catch {
@@ -14,11 +14,11 @@ export function orUndefined<Value>(read: () => Value): Value | undefined {
 
 /** The text of a file; empty if it cannot be read. */
 export const readTextOrEmpty = (path: string, encoding: BufferEncoding = 'utf8'): string =>
-  orUndefined(() => readFileSync(path, encoding)) ?? ''
+  tryOrUndefined(() => readFileSync(path, encoding)) ?? ''
 
 /** Parses JSON text with a schema; undefined if it is truncated or does not match. */
 export const parseJsonWith = <Output>(schema: v.GenericSchema<unknown, Output>, text: string): Output | undefined =>
-  orUndefined(() => v.parse(schema, JSON.parse(text)))
+  tryOrUndefined(() => v.parse(schema, JSON.parse(text)))
 
 /** Whether the path has this type, and this user may execute or enter it. */
 export function isExecutable(path: string, type: 'isFile' | 'isDirectory' = 'isFile'): boolean {

@@ -3,10 +3,10 @@
  */
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
-import { createAccountCheck } from './service/accounts.ts'
-import { checkSupport } from './supported-options.ts'
+import { createUserGroupValidator } from './service/accounts.ts'
+import { checkUnitOptionSupport } from './supported-options.ts'
 
-export const refusedError = (message: string, hint: string): SystemdError =>
+export const unitRefusedError = (message: string, hint: string): SystemdError =>
   new SystemdError('systemd/refused', message, { hint })
 
 /**
@@ -14,20 +14,29 @@ export const refusedError = (message: string, hint: string): SystemdError =>
  *
  * @throws SystemdError `systemd/refused`
  */
-export function checkLoad(name: string, file: LoadableUnit, specifiers: SpecifierContext): readonly string[] {
+export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers: SpecifierContext): readonly string[] {
   const options = readOptions(file.text)
   if (!options.ok) {
-    throw refusedError(`load of ${name}: line ${options.error.line}: ${options.error.message}`, 'mend the unit file')
+    throw unitRefusedError(
+      `load of ${name}: line ${options.error.line}: ${options.error.message}`,
+      'mend the unit file',
+    )
   }
   const install = options.value.filter(({ section }) => section === 'Install')
   if (install.length > 0 && install.every(({ name: key }) => key.startsWith('X-'))) {
-    throw refusedError(`enabling ${name}: the unit carries no install information`, 'take out its [Install] section')
+    throw unitRefusedError(
+      `enabling ${name}: the unit carries no install information`,
+      'take out its [Install] section',
+    )
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
-  const { refusals, warnings } = checkSupport(name, file.text, createAccountCheck(name, specifiers))
+  const { refusals, warnings } = checkUnitOptionSupport(name, file.text, createUserGroupValidator(name, specifiers))
   // As with systemd, loading an invalid service succeeds, and its load state reports the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
-    throw refusedError(`load of ${name}: ${refusals.join('; ')}`, 'mend the unit, or run it on a machine with systemd')
+    throw unitRefusedError(
+      `load of ${name}: ${refusals.join('; ')}`,
+      'mend the unit, or run it on a machine with systemd',
+    )
   }
   return warnings
 }

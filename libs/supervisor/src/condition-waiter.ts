@@ -3,14 +3,14 @@
  */
 import { timerMsMax } from '@cluster/prelude/system'
 
-export type ConditionWaiter = {
+export type PredicateWaiter = {
   /** Makes all waiters check their condition again. */
   readonly wake: () => void
   /** Resolves to true once the condition holds, or to false on timeout. */
   readonly until: (holds: () => boolean, timeoutMs: number) => Promise<boolean>
 }
 
-export function createConditionWaiter(): ConditionWaiter {
+export function createPredicateWaiter(): PredicateWaiter {
   const waiters = new Set<() => void>()
   return {
     wake() {

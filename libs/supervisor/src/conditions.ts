@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs'
 import type { UnitCondition } from '@cluster/unit-file'
 import { describeCondition } from '@cluster/unit-manager'
-import { isExecutable, orUndefined } from './best-effort.ts'
+import { isExecutable, tryOrUndefined } from './best-effort.ts'
 
 /** The first condition that prevents the start, in unit file syntax; undefined if the unit may start. */
 export function unmetCondition(conditions: readonly UnitCondition[]): string | undefined {
@@ -15,7 +15,7 @@ export function unmetCondition(conditions: readonly UnitCondition[]): string | u
 }
 
 const holds = ({ name, negate, parameter }: UnitCondition): boolean =>
-  (orUndefined(() => pathChecks[name.replace(/^(?:Condition|Assert)/, '')]?.(parameter)) ?? false) !== negate
+  (tryOrUndefined(() => pathChecks[name.replace(/^(?:Condition|Assert)/, '')]?.(parameter)) ?? false) !== negate
 
 /** A check that throws, because its path is missing or inaccessible, counts as false. */
 const pathChecks: Readonly<Record<string, (path: string) => boolean>> = {

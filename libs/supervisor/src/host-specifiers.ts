@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
 import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
 import { readTextOrEmpty } from './best-effort.ts'
-import { nameOfId } from './service/accounts.ts'
+import { lookUpUserOrGroupName } from './service/accounts.ts'
 
 /** Overrides for `%m` and `%H`, so that several managers on one host can act as different machines. */
 export type HostIdentity = {
@@ -36,7 +36,7 @@ export function readSpecifiers(identity: HostIdentity, directory: string): Speci
       osRelease === undefined ? {} : Object.fromEntries(parseEnvironmentFile(readTextOrEmpty(osRelease)).environment),
     user: user.username,
     uid: user.uid,
-    group: nameOfId('group', user.gid) ?? String(user.gid),
+    group: lookUpUserOrGroupName('group', user.gid) ?? String(user.gid),
     gid: user.gid,
     home: homedir(),
     shell: user.shell ?? '/bin/sh',

@@ -6,7 +6,7 @@
  * @packageDocumentation
  */
 export type { HostIdentity } from './host-specifiers.ts'
-export { readProcessDescription } from './process-description.ts'
+export { readUnitDescription } from './process-description.ts'
 export { type ProcessJournalQuery, readProcessJournal } from './process-journal.ts'
 export {
   createProcessUnitManager,

@@ -11,10 +11,10 @@ const socketName = 'supervisor.sock'
 const socketPathBytesMax = 107
 
 /** A path for `bind` or `connect` that stays valid until `close` is called. */
-export type SocketPath = { readonly path: string; readonly close: () => void }
+export type UnixSocketPathHandle = { readonly path: string; readonly close: () => void }
 
 /** Returns the socket's path. One that is too long for sockaddr_un is shortened through /proc/self/fd. */
-export function openSocketPath(directory: string): SocketPath {
+export function openSocketPath(directory: string): UnixSocketPathHandle {
   const path = join(directory, socketName)
   if (Buffer.byteLength(path) <= socketPathBytesMax) return { path, close: () => undefined }
   const descriptor = openSync(directory, 'r')

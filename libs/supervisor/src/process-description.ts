@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { requireManageableName } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
+import { tryOrUndefined } from './best-effort.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { readUnits } from './read-units.ts'
 import { readSettings } from './settings-file.ts'
@@ -14,9 +14,9 @@ import { readSettings } from './settings-file.ts'
  * @param directory the manager's
  * @throws SystemdError `systemd/invalid-name`
  */
-export function readProcessDescription(directory: string, unit: string): string | undefined {
+export function readUnitDescription(directory: string, unit: string): string | undefined {
   requireManageableName(unit)
   // Reading fails if the directory does not exist or belongs to another user.
   const read = () => readUnits(join(directory, 'units'), [unit], readSpecifiers(readSettings(directory), directory))
-  return orUndefined(read)?.get(unit)?.description
+  return tryOrUndefined(read)?.get(unit)?.description
 }

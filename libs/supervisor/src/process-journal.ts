@@ -20,7 +20,7 @@ export const journalBytesMax = 1024 * 1024
 export const lineBytesMax = 48 * 1024
 
 /** The `program` field of entries that the supervisor writes about a unit. */
-export const supervisorName = 'supervisor'
+export const supervisorLogIdentifier = 'supervisor'
 
 /** Where the log of a unit is. */
 export const journalDirectory = (directory: string, unit: string): string => join(directory, 'journal', unit)

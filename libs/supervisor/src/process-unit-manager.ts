@@ -13,24 +13,24 @@ import { ensureDirectory } from '@cluster/fs'
 import { backoffMs, type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
-  createChangeHub,
+  createUnitChangeEmitter,
   type JobKind,
   type JournalEntry,
-  logTailOf,
+  lastLogLines,
   requireManageableName,
   SystemdError,
   type SystemdErrorCode,
   type UnitManager,
 } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
+import { tryOrUndefined } from './best-effort.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
-import { readProcessJournal, supervisorName } from './process-journal.ts'
+import { readProcessJournal, supervisorLogIdentifier } from './process-journal.ts'
 import { isAlive } from './service/process-table.ts'
-import { lockHolderOf } from './supervisor-lock.ts'
-import { bootMs } from './unit-controller.ts'
+import { findRunningSupervisor } from './supervisor-lock.ts'
+import { msSinceBoot } from './unit-controller.ts'
 import {
-  parseAnswer,
+  parseSupervisorMessage,
   protocolVersion,
   type Reply,
   type RequestBody,
@@ -87,7 +87,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
   const directory = resolvePath(options.directory)
   prepareDirectory(directory)
   const settings: SupervisorSettings = { ...identity, environment }
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const closing = new AbortController()
   const known = new Set<string>()
   let connection: Connection | undefined
@@ -172,15 +172,15 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     reloadUnit: (name) => order('reload-unit', name),
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
       // Read the boot clock first: a pause between the two readings then moves the deadline earlier, never later.
-      const offsetMs = bootMs() - clock.monotonicMs()
+      const offsetMs = msSinceBoot() - clock.monotonicMs()
       await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
     },
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
       for await (const entry of readProcessJournal({ directory, unit: name })) {
-        if (entry.invocationId === invocationId && entry.program !== supervisorName) said.push(entry)
+        if (entry.invocationId === invocationId && entry.program !== supervisorLogIdentifier) said.push(entry)
       }
-      return logTailOf(said)
+      return lastLogLines(said)
     },
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
@@ -203,7 +203,7 @@ export async function endProcessSupervisor({
   stopTimeoutMs = 100_000,
 }: Pick<ProcessUnitManagerOptions, 'directory' | 'clock' | 'stopTimeoutMs'>): Promise<void> {
   const directory = resolvePath(givenDirectory)
-  const supervisor = lockHolderOf(directory)
+  const supervisor = findRunningSupervisor(directory)
   const connection = await tryToConnect(directory)
   if (connection === undefined) return
   await connection.ask({ method: 'end', timeoutMs: stopTimeoutMs })
@@ -278,10 +278,10 @@ async function openConnection(options: OpenOptions & ConnectionEvents): Promise<
 
 /** Kills a supervisor with an older protocol version after an upgrade. Its units keep running and lose no output. */
 function killOutdatedSupervisor(directory: string): void {
-  const holder = lockHolderOf(directory)
+  const holder = findRunningSupervisor(directory)
   if (holder === undefined || holder.version >= protocolVersion || !isAlive(holder)) return
   // The kill fails if the supervisor belongs to another user. The handshake then reports the version mismatch.
-  orUndefined(() => process.kill(holder.pid, 'SIGKILL'))
+  tryOrUndefined(() => process.kill(holder.pid, 'SIGKILL'))
 }
 
 function startSupervisor(
@@ -319,7 +319,7 @@ const supervisorEnvironment = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:PATH|HOME|TZ|LANG|LC_[A-Z]+)$/.test(name)))
 
 const lastLine = (path: string): string =>
-  orUndefined(() => readFileSync(path, 'utf8').trimEnd().split('\n').at(-1)?.slice(0, 500)) ?? 'it cannot be read'
+  tryOrUndefined(() => readFileSync(path, 'utf8').trimEnd().split('\n').at(-1)?.slice(0, 500)) ?? 'it cannot be read'
 
 /** Connects to the supervisor. Returns undefined if none is listening. */
 async function tryToConnect(directory: string, events: ConnectionEvents = {}): Promise<Connection | undefined> {
@@ -338,7 +338,7 @@ async function tryToConnect(directory: string, events: ConnectionEvents = {}): P
     close: () => void socket.destroy(),
   }
   readLines(socket, (line) => {
-    const answer = parseAnswer(line)
+    const answer = parseSupervisorMessage(line)
     if (answer === undefined) return void socket.destroy()
     if ('changed' in answer) return events.onChanged?.(answer.changed)
     const caller = waiting.get(answer.id)

@@ -11,10 +11,10 @@ import {
   type UnitSearchPath,
   type UnitTreeEntry,
 } from '@cluster/unit-file'
-import { readDefinition, type UnitDefinition } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
-import { createAccountCheck } from './service/accounts.ts'
-import { checkSupport } from './supported-options.ts'
+import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager'
+import { tryOrUndefined } from './best-effort.ts'
+import { createUserGroupValidator } from './service/accounts.ts'
+import { checkUnitOptionSupport } from './supported-options.ts'
 
 /** The result of loading a unit file with its drop-ins. */
 export type UnitLoadResult =
@@ -53,10 +53,12 @@ export function readUnits(
       return { loadState, problem: [why, ...said.map(({ text }) => text)].join(' ') }
     }
     const texts = [fragment, ...dropIns].filter((path) => path !== undefined).map(textAt)
-    const refusals = texts.flatMap((text) => checkSupport(name, text, createAccountCheck(name, context)).refusals)
+    const refusals = texts.flatMap(
+      (text) => checkUnitOptionSupport(name, text, createUserGroupValidator(name, context)).refusals,
+    )
     if (refusals.length > 0) return { loadState: 'bad-setting', problem: `${name}: ${refusals.join('; ')}` }
     const { description } = evaluation
-    const definition = readDefinition(evaluation, texts[0] ?? '', context)
+    const definition = readUnitDefinition(evaluation, texts[0] ?? '', context)
     return { loadState: 'loaded', definition, description }
   }
 
@@ -76,4 +78,4 @@ function readFolder(folder: string): readonly UnitTreeEntry[] {
 
 /** Skips entries that were deleted in the meantime or are not files. */
 const readEntry = (path: string): readonly UnitTreeEntry[] =>
-  orUndefined(() => [{ path, content: readFileSync(path) }]) ?? []
+  tryOrUndefined(() => [{ path, content: readFileSync(path) }]) ?? []

@@ -7,7 +7,7 @@ import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import * as v from 'valibot'
-import { orUndefined, parseJsonWith, readTextOrEmpty } from './best-effort.ts'
+import { parseJsonWith, readTextOrEmpty, tryOrUndefined } from './best-effort.ts'
 import { readProcess } from './service/process-table.ts'
 import { initialServiceState, serviceStateSchema } from './service/service-state.ts'
 
@@ -30,10 +30,10 @@ const savedStateSchema = v.object({
   enteredInactiveMs: v.optional(v.number()),
 })
 
-export type SavedState = Readonly<v.InferOutput<typeof savedStateSchema>>
+export type SavedUnitState = Readonly<v.InferOutput<typeof savedStateSchema>>
 
 /** The state of a unit that never ran. */
-export const initialSavedState: SavedState = {
+export const initialSavedState: SavedUnitState = {
   service: initialServiceState,
   isUp: false,
   timer: { subState: 'dead', activeMs: 0 },
@@ -42,14 +42,14 @@ export const initialSavedState: SavedState = {
 }
 
 /** The directory with a unit's state file and output pipe. */
-export const runDirectory = (directory: string, unit: string): string => join(directory, 'run', unit)
+export const unitRuntimeDirectory = (directory: string, unit: string): string => join(directory, 'run', unit)
 
 /** Deletes all units and their state after a reboot or in a new container, just as systemd loses `/run`. */
 export function resetAfterReboot(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
   // The first supervisor in a directory finds no file.
-  const before = orUndefined(() => readFileSync(path, 'utf8'))
+  const before = tryOrUndefined(() => readFileSync(path, 'utf8'))
   if (before === epoch) return
   if (before !== undefined) {
     for (const folder of ['run', 'units']) rmSync(join(directory, folder), { recursive: true, force: true })
@@ -64,17 +64,17 @@ function processEpoch(): string {
   return `${bootId} ${readlinkSync('/proc/self/ns/pid')} ${readProcess(1)?.startTicks ?? 0}`
 }
 
-export function writeSavedState(directory: string, unit: string, memory: SavedState): void {
-  const folder = runDirectory(directory, unit)
+export function writeSavedState(directory: string, unit: string, memory: SavedUnitState): void {
+  const folder = unitRuntimeDirectory(directory, unit)
   ensureDirectory(folder, 0o700)
   const path = join(folder, 'state.json')
   // No fsync: the file must survive a crash of this process, not of the machine.
   writeFileAtomicSync(path, JSON.stringify(memory), { mode: 0o600 })
 }
 
-export const removeRunDirectory = (directory: string, unit: string): void =>
-  rmSync(runDirectory(directory, unit), { recursive: true, force: true })
+export const removeUnitRuntimeDirectory = (directory: string, unit: string): void =>
+  rmSync(unitRuntimeDirectory(directory, unit), { recursive: true, force: true })
 
 /** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
-export const readSavedState = (directory: string, unit: string): SavedState | undefined =>
-  parseJsonWith(savedStateSchema, readTextOrEmpty(join(runDirectory(directory, unit), 'state.json')))
+export const readSavedState = (directory: string, unit: string): SavedUnitState | undefined =>
+  parseJsonWith(savedStateSchema, readTextOrEmpty(join(unitRuntimeDirectory(directory, unit), 'state.json')))

@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import type { Logger } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file'
 import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
-import { runDirectory } from './saved-state.ts'
+import { unitRuntimeDirectory } from './saved-state.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
-import { activeStateOf, initialServiceState, type ServiceState } from './service/service-state.ts'
-import { bootMs, type ControllerContext, newInvocationId, type UnitController } from './unit-controller.ts'
-import { openUnitOutput, type UnitOutput } from './unit-output.ts'
+import { initialServiceState, type ServiceState, subStateToActiveState } from './service/service-state.ts'
+import { type ControllerContext, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
+import { openUnitOutputPipe, type UnitOutputPipe } from './unit-output.ts'
 
 export type ServiceController = UnitController & {
   /** Resets the start limit counter, like `systemctl reset-failed`. */
@@ -29,10 +29,10 @@ export type ServiceContext = ControllerContext & {
 export function createServiceController(context: ServiceContext): ServiceController {
   const { name, log, directory, managerLog } = context
   let service: ServiceDefinition | undefined
-  let output: UnitOutput | undefined
+  let output: UnitOutputPipe | undefined
 
   const processes = createServiceProcesses({
-    nowMs: bootMs,
+    nowMs: msSinceBoot,
     baseEnvironment: context.baseEnvironment,
     openJournal: () => {
       if (output === undefined) throw new Error('the pipe of the unit is not open')
@@ -44,7 +44,7 @@ export function createServiceController(context: ServiceContext): ServiceControl
     onRestartDue: () => setImmediate(restart),
   })
   const state = (): ServiceState => processes.kept().state
-  const activeState = (): string => activeStateOf(state().subState)
+  const activeState = (): string => subStateToActiveState(state().subState)
 
   function changed(before: ServiceState): void {
     const { subState, result, invocationId } = state()
@@ -54,7 +54,7 @@ export function createServiceController(context: ServiceContext): ServiceControl
     // Flush later: the last output of the exited process may still be in the pipe.
     if (hasEnded(is)) setImmediate(() => setImmediate(() => output?.flush()))
     const isShort = before.invocationId !== invocationId && hasEnded(is)
-    context.onChange({ was: activeStateOf(before.subState), is, hasFailed: is === 'failed' }, isShort)
+    context.onChange({ was: subStateToActiveState(before.subState), is, hasFailed: is === 'failed' }, isShort)
   }
 
   function restart(): void {
@@ -74,7 +74,7 @@ export function createServiceController(context: ServiceContext): ServiceControl
   }
 
   async function openOutput(): Promise<void> {
-    output ??= await openUnitOutput(join(runDirectory(directory, name), 'output'), onLine)
+    output ??= await openUnitOutputPipe(join(unitRuntimeDirectory(directory, name), 'output'), onLine)
   }
 
   return {

@@ -2,7 +2,7 @@
 
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
+import { tryOrUndefined } from './best-effort.ts'
 import type { ProcessIdentity } from './service/process-table.ts'
 import { protocolVersion } from './wire.ts'
 
@@ -10,8 +10,8 @@ import { protocolVersion } from './wire.ts'
 export type LockHolder = ProcessIdentity & { readonly version: number }
 
 /** The supervisor that holds the lock; undefined if there is none, or if it is another user's or in another container. */
-export function lockHolderOf(directory: string): LockHolder | undefined {
-  const holder = orUndefined(() => readLockHolder(directory))
+export function findRunningSupervisor(directory: string): LockHolder | undefined {
+  const holder = tryOrUndefined(() => readLockHolder(directory))
   if (holder?.label === undefined || holder.isInOtherNamespace) return undefined
   return { pid: holder.pid, startTicks: Number(holder.startTime), version: Number(holder.label) }
 }

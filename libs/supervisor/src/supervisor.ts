@@ -7,7 +7,7 @@
 import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { Logger, Random } from '@cluster/prelude'
-import { atMostOneOfText } from '@cluster/unit-file'
+import { readAtMostOneFromText } from '@cluster/unit-file'
 import {
   type FencingDeadline,
   hasEnded,
@@ -15,17 +15,17 @@ import {
   type LoadableUnit,
   requireManageableName,
   SystemdError,
-  type UnitRuntime,
+  type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { readBaseEnvironment } from './base-environment.ts'
-import { checkLoad, refusedError } from './check-load.ts'
-import { createConditionWaiter } from './condition-waiter.ts'
+import { unitRefusedError, validateUnitForLoad } from './check-load.ts'
+import { createPredicateWaiter } from './condition-waiter.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { pruneJournals } from './process-journal.ts'
 import { readUnits } from './read-units.ts'
-import { readSavedState, removeRunDirectory, resetAfterReboot } from './saved-state.ts'
-import { createUnitTable, requireStartable, runtimeOf, type Unit } from './unit-table.ts'
+import { readSavedState, removeUnitRuntimeDirectory, resetAfterReboot } from './saved-state.ts'
+import { createUnitTable, getUnitRuntimeState, requireStartable, type Unit } from './unit-table.ts'
 import type { SupervisorSettings } from './wire.ts'
 
 export type SupervisorOptions = {
@@ -38,7 +38,7 @@ export type SupervisorOptions = {
 }
 
 export type Supervisor = {
-  readonly list: () => ReadonlyMap<string, UnitRuntime>
+  readonly list: () => ReadonlyMap<string, UnitRuntimeState>
   /** Returns a warning for each option that is accepted but has no effect. */
   readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
   readonly unload: (name: string, timeoutMs: number) => Promise<void>
@@ -68,7 +68,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   const { directory, log, random } = options
   let settings = options.settings
   let baseEnvironment = readBaseEnvironment(settings)
-  const waiter = createConditionWaiter()
+  const waiter = createPredicateWaiter()
   const table = createUnitTable({ directory, log, random, baseEnvironment: () => baseEnvironment, announce })
   const { units, jobs, fencer, unitOf, activeStateOf, updateGraph } = table
   resetAfterReboot(directory)
@@ -83,12 +83,12 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   async function load(name: string, file: LoadableUnit): Promise<readonly string[]> {
     requireManageableName(name)
-    const warnings = checkLoad(name, file, readSpecifiers(settings, directory))
+    const warnings = validateUnitForLoad(name, file, readSpecifiers(settings, directory))
     await files.write(name, file.text)
     const unit = unitOf(name)
     unit.fileHash = file.hash
     unit.fileProblem = undefined
-    fencer.define(name, atMostOneOfText(name, file.text))
+    fencer.define(name, readAtMostOneFromText(name, file.text))
     announce([name])
     return warnings
   }
@@ -151,7 +151,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   function forget(unit: Unit): void {
     close(unit)
     units.delete(unit.name)
-    removeRunDirectory(directory, unit.name)
+    removeUnitRuntimeDirectory(directory, unit.name)
   }
 
   async function adopt(): Promise<void> {
@@ -170,7 +170,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   await adopt()
   return {
-    list: () => new Map([...units.values()].map((unit) => [unit.name, runtimeOf(unit, table)])),
+    list: () => new Map([...units.values()].map((unit) => [unit.name, getUnitRuntimeState(unit, table)])),
     load,
     unload,
     reload,
@@ -188,10 +188,10 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       const { read, run } = requireStartable(units, name)
       const definition = read?.definition
       if (definition?.kind !== 'service' || definition.service.commands.ExecReload.length === 0) {
-        throw refusedError(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')
+        throw unitRefusedError(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')
       }
       if (!/^(?:running|exited|reload)$/.test(run.states().subState)) {
-        throw refusedError(`reload of ${name}: it does not run`, 'start it first')
+        throw unitRefusedError(`reload of ${name}: it does not run`, 'start it first')
       }
       if ('reload' in run) run.reload()
     },

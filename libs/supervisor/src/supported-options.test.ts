@@ -1,9 +1,9 @@
 import { knownOptions } from '@cluster/unit-file'
 import { describe, expect, it } from 'vitest'
-import { checkSupport } from './supported-options.ts'
+import { checkUnitOptionSupport } from './supported-options.ts'
 
 const anybody = (): undefined => undefined
-const judge = (text: string, name = 'a.service') => checkSupport(name, text, anybody)
+const judge = (text: string, name = 'a.service') => checkUnitOptionSupport(name, text, anybody)
 
 describe('a unit', () => {
   it.each([
@@ -27,7 +27,7 @@ describe('a unit', () => {
   ])('is refused, by name: %j', (text, expected) => expect(judge(text).refusals.join()).toContain(expected))
 
   it('is refused for a user that cannot be had', () => {
-    const { refusals } = checkSupport('a.service', '[Service]\nUser=other\n', (key) => `${key} no`)
+    const { refusals } = checkUnitOptionSupport('a.service', '[Service]\nUser=other\n', (key) => `${key} no`)
     expect(refusals).toEqual(['User= in line 2 (other): User no'])
   })
 })

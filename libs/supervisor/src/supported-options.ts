@@ -114,7 +114,7 @@ const remedyFor = (key: string): string =>
       : 'take it out, or run the unit on a machine with systemd'
 
 /** The result of checking a unit file for options that need systemd. */
-export type SupportReport = {
+export type UnitOptionSupportReport = {
   /** Each message names an option, its line and the remedy. If there are none, the unit is accepted. */
   readonly refusals: readonly string[]
   readonly warnings: readonly string[]
@@ -127,11 +127,11 @@ const managedTypes = ['service', 'timer', 'target', 'slice'] as const
  *
  * @param userProblem explains why processes cannot be started as that user or group, or returns undefined
  */
-export function checkSupport(
+export function checkUnitOptionSupport(
   name: string,
   text: string,
   userProblem: (key: 'User' | 'Group', value: string) => string | undefined,
-): SupportReport {
+): UnitOptionSupportReport {
   const type = unitTypeOf(name)
   const unitType = managedTypes.find((known) => known === type)
   if (unitType === undefined) {

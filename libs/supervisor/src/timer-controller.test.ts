@@ -2,7 +2,7 @@ import { noRelations } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { initialSavedState } from './saved-state.ts'
 import { createTimerController } from './timer-controller.ts'
-import { bootMs } from './unit-controller.ts'
+import { msSinceBoot } from './unit-controller.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime'] }))
 afterEach(() => void vi.useRealTimers())
@@ -17,7 +17,7 @@ function startTimer({ isIdle = false, isRefused = false } = {}) {
     onDetail: () => undefined,
     startupMs: 0,
     random: { next: () => 0 },
-    timestampsOf: () => ({ enteredInactiveMs: started.length === 0 ? undefined : bootMs() }),
+    timestampsOf: () => ({ enteredInactiveMs: started.length === 0 ? undefined : msSinceBoot() }),
     isIdle: () => isIdle,
     startUnit: (unit) => {
       if (isRefused) throw new Error('no')

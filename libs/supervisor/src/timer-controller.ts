@@ -3,9 +3,9 @@
 import type { Random } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
-import { initialSavedState, type SavedState } from './saved-state.ts'
+import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
-import { bootMs, type ControllerContext, newInvocationId, type UnitController } from './unit-controller.ts'
+import { type ControllerContext, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
 
 export type TimerController = UnitController & {
   /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
@@ -19,7 +19,7 @@ export type TimerContext = ControllerContext & {
   readonly startupMs: number
   readonly random: Random
   /** When the unit last began to start, and when it last ended. */
-  readonly timestampsOf: (unit: string) => Pick<SavedState, 'leftInactiveMs' | 'enteredInactiveMs'>
+  readonly timestampsOf: (unit: string) => Pick<SavedUnitState, 'leftInactiveMs' | 'enteredInactiveMs'>
   /** Whether the unit is inactive and has no job. */
   readonly isIdle: (unit: string) => boolean
   /** @throws SystemdError when it is refused */
@@ -51,14 +51,14 @@ export function createTimerController(context: TimerContext): TimerController {
       state = { ...state, subState: rules.remainAfterElapse ? 'elapsed' : 'dead' }
     } else {
       state = { ...state, subState: 'waiting' }
-      const waitMs = Math.max(0, next - bootMs()) + random.next() * rules.randomizedDelayMs
+      const waitMs = Math.max(0, next - msSinceBoot()) + random.next() * rules.randomizedDelayMs
       alarm = waitMs > timerMsMax ? setTimeout(wait, timerMsMax) : setTimeout(() => elapse(unit), Math.ceil(waitMs))
     }
     onDetail()
   }
 
   function elapse(unit: string): void {
-    state = { ...state, subState: 'running', lastTriggerMs: bootMs() }
+    state = { ...state, subState: 'running', lastTriggerMs: msSinceBoot() }
     try {
       context.startUnit(unit)
     } catch (error) {
@@ -84,7 +84,7 @@ export function createTimerController(context: TimerContext): TimerController {
     start() {
       const was = activeState()
       invocationId = newInvocationId()
-      state = { subState: 'waiting', activeMs: bootMs(), lastTriggerMs: undefined }
+      state = { subState: 'waiting', activeMs: msSinceBoot(), lastTriggerMs: undefined }
       wait()
       onChange({ was, is: 'active', hasFailed: false })
     },

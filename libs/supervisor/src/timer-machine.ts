@@ -2,7 +2,7 @@
  * When does a timer elapse next? Computed from monotonic milliseconds since boot, with the rules of systemd.timer(5)
  * for monotonic triggers. Pure.
  */
-import type { TimerRules, TimerTrigger } from '@cluster/unit-manager'
+import type { TimerSettings, TimerTrigger } from '@cluster/unit-manager'
 
 /** The reference times of the `On…Sec=` triggers, in milliseconds since boot; undefined if the event never happened. */
 export type TimerBaseTimes = {
@@ -14,7 +14,7 @@ export type TimerBaseTimes = {
 }
 
 /** The earliest time at which a trigger elapses, possibly in the past; undefined if none will. */
-export function nextElapse({ triggers }: Pick<TimerRules, 'triggers'>, moments: TimerBaseTimes): number | undefined {
+export function nextElapse({ triggers }: Pick<TimerSettings, 'triggers'>, moments: TimerBaseTimes): number | undefined {
   const times = triggers.flatMap((trigger) => elapseOf(trigger, moments) ?? [])
   return times.length === 0 ? undefined : Math.min(...times)
 }

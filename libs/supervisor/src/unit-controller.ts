@@ -1,14 +1,14 @@
 /** The interface that the supervisor uses for the type-specific part of a unit: a service, a timer or a target. */
 import { randomBytes } from 'node:crypto'
-import type { StateChange, UnitDefinition, UnitRuntime } from '@cluster/unit-manager'
-import type { SavedState } from './saved-state.ts'
+import type { StateChange, UnitDefinition, UnitRuntimeState } from '@cluster/unit-manager'
+import type { SavedUnitState } from './saved-state.ts'
 import type { UnitLog } from './unit-log.ts'
 
 export type UnitController = {
   /** systemd's ActiveState and SubState. */
-  readonly states: () => Pick<UnitRuntime, 'activeState' | 'subState'>
+  readonly states: () => Pick<UnitRuntimeState, 'activeState' | 'subState'>
   /** Details of the current or last invocation. */
-  readonly details: () => Pick<UnitRuntime, 'result' | 'mainPid' | 'invocationId' | 'exit' | 'wasStopped'>
+  readonly details: () => Pick<UnitRuntimeState, 'result' | 'mainPid' | 'invocationId' | 'exit' | 'wasStopped'>
   /** Replaces the unit's settings after a reload. */
   readonly define: (definition: UnitDefinition) => void
   /**
@@ -19,9 +19,9 @@ export type UnitController = {
   readonly start: (isStillWanted: () => boolean) => void
   readonly stop: () => void
   /** The state to save for the next supervisor. */
-  readonly savedState: () => Partial<SavedState>
+  readonly savedState: () => Partial<SavedUnitState>
   /** Restores the state that an earlier supervisor saved. */
-  readonly adopt: (savedState: SavedState) => Promise<void>
+  readonly adopt: (savedState: SavedUnitState) => Promise<void>
   /** Cancels timers and closes files. Processes keep running. */
   readonly close: () => void
 }
@@ -41,6 +41,6 @@ export type ControllerContext = {
 }
 
 /** Monotonic milliseconds since the boot, the same in every process of this machine. */
-export const bootMs = (): number => Number(process.hrtime.bigint()) / 1e6
+export const msSinceBoot = (): number => Number(process.hrtime.bigint()) / 1e6
 
 export const newInvocationId = (): string => randomBytes(16).toString('hex')

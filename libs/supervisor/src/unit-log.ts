@@ -2,7 +2,7 @@
 
 import type { Logger } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
-import { type JournalWriter, openJournalWriter, supervisorName } from './process-journal.ts'
+import { type JournalWriter, openJournalWriter, supervisorLogIdentifier } from './process-journal.ts'
 
 export type UnitLog = {
   readonly write: (message: string, fields: LineFields) => void
@@ -31,7 +31,8 @@ export function createUnitLog(
   }
   return {
     write,
-    say: (message, priority) => write(`${unit}: ${message}`, { pid: process.pid, priority, program: supervisorName }),
+    say: (message, priority) =>
+      write(`${unit}: ${message}`, { pid: process.pid, priority, program: supervisorLogIdentifier }),
     close() {
       journal?.close()
       journal = undefined

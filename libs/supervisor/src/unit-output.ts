@@ -13,10 +13,10 @@ import { StringDecoder } from 'node:string_decoder'
 import { promisify } from 'node:util'
 import { ensureDirectory } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
+import { tryOrUndefined } from './best-effort.ts'
 import { lineBytesMax } from './process-journal.ts'
 
-export type UnitOutput = {
+export type UnitOutputPipe = {
   /** A descriptor for one child's streams; the caller closes it. */
   readonly openForChild: () => number
   /** Emits the buffered text after the last newline. */
@@ -30,9 +30,9 @@ export type UnitOutput = {
  * @param onLine called for every line, without its newline
  * @throws SystemdError `systemd/directory`
  */
-export async function openUnitOutput(path: string, onLine: (line: string) => void): Promise<UnitOutput> {
+export async function openUnitOutputPipe(path: string, onLine: (line: string) => void): Promise<UnitOutputPipe> {
   try {
-    if (orUndefined(() => statSync(path).isFIFO()) !== true) {
+    if (tryOrUndefined(() => statSync(path).isFIFO()) !== true) {
       await rm(path, { force: true })
       ensureDirectory(dirname(path), 0o700)
       await promisify(execFile)('mkfifo', [path])

@@ -14,21 +14,21 @@ import {
   hasEnded,
   type JobQueue,
   type StateChange,
-  triggerNotLoaded,
+  triggerNotLoadedMessage,
   type UnitDefinition,
   type UnitGraph,
-  type UnitRuntime,
+  type UnitRuntimeState,
   unitTypeOf,
 } from '@cluster/unit-manager'
-import { orUndefined } from './best-effort.ts'
-import { refusedError } from './check-load.ts'
+import { tryOrUndefined } from './best-effort.ts'
+import { unitRefusedError } from './check-load.ts'
 import { unmetCondition } from './conditions.ts'
 import type { UnitLoadResult } from './read-units.ts'
 import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { createServiceController, type ServiceController } from './service-controller.ts'
 import { createTargetController } from './target-controller.ts'
 import { createTimerController, type TimerController } from './timer-controller.ts'
-import { bootMs, type ControllerContext, type UnitController } from './unit-controller.ts'
+import { type ControllerContext, msSinceBoot, type UnitController } from './unit-controller.ts'
 import { buildUnitGraph } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
 
@@ -72,7 +72,7 @@ export type UnitTableOptions = {
 
 export function createUnitTable(options: UnitTableOptions): UnitTable {
   const { directory, log, random, announce } = options
-  const startupMs = bootMs()
+  const startupMs = msSinceBoot()
   const units = new Map<string, Unit>()
   let graph: UnitGraph = new Map()
   const jobs = createJobQueue({
@@ -146,14 +146,14 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   function changed(unit: Unit, change: StateChange, isWholeRun = false): void {
     const { name } = unit
     const { was, is, hasFailed } = change
-    if (isWholeRun || (hasEnded(was) && !hasEnded(is))) unit.leftInactiveMs = bootMs()
-    if (isWholeRun || (!hasEnded(was) && hasEnded(is))) unit.enteredInactiveMs = bootMs()
+    if (isWholeRun || (hasEnded(was) && !hasEnded(is))) unit.leftInactiveMs = msSinceBoot()
+    if (isWholeRun || (!hasEnded(was) && hasEnded(is))) unit.enteredInactiveMs = msSinceBoot()
     saveState(unit, options)
     if (hasEnded(is) && !hasEnded(was)) {
       const definition = definitionOf(name)
       const triggered = (hasFailed ? definition?.onFailure : definition?.onSuccess) ?? []
       // Start the triggered units (`OnFailure=`, `OnSuccess=`). Errors are ignored here because `pull` has logged them.
-      for (const next of triggered) orUndefined(() => pull(next, name))
+      for (const next of triggered) tryOrUndefined(() => pull(next, name))
       for (const { run } of units.values()) if ('unitEnded' in run) run.unitEnded(name)
     }
     announce([name])
@@ -175,7 +175,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     }
     const trigger = definition.kind === 'timer' ? definition.timer.unit : undefined
     if (trigger !== undefined && definitionOf(trigger) === undefined) {
-      return void jobs.finish(name, 'failed', triggerNotLoaded(trigger))
+      return void jobs.finish(name, 'failed', triggerNotLoadedMessage(trigger))
     }
     const job = jobs.of(name)
     // The unit may be stopped or unloaded while the start is being prepared.
@@ -202,7 +202,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
 
 const createUnitFencer = ({ jobs, unitOf, activeStateOf }: Pick<UnitTable, 'jobs' | 'unitOf' | 'activeStateOf'>) =>
   createFencer({
-    clock: { monotonicMs: bootMs, sleep: systemClock.sleep },
+    clock: { monotonicMs: msSinceBoot, sleep: systemClock.sleep },
     hasEnded: (name) => hasEnded(activeStateOf(name)),
     stop: (name) => {
       unitOf(name).log.say('Stopping: it has AtMostOne=true, and its permit to run here has ended.', 4)
@@ -225,8 +225,8 @@ function problemOf(units: Units, name: string): string | undefined {
 
 export function requireStartable(units: Units, name: string): Unit {
   const unit = units.get(name)
-  if (unit === undefined) throw refusedError(`Unit ${name} not found.`, 'load the unit first')
-  if (unit.read === undefined) throw refusedError(`start of ${name}: its file was not read yet`, 'reload first')
+  if (unit === undefined) throw unitRefusedError(`Unit ${name} not found.`, 'load the unit first')
+  if (unit.read === undefined) throw unitRefusedError(`start of ${name}: its file was not read yet`, 'reload first')
   return unit
 }
 
@@ -239,10 +239,10 @@ function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { dir
   }
 }
 
-export function runtimeOf(
+export function getUnitRuntimeState(
   { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: Unit,
   { jobs, fencer }: UnitTable,
-): UnitRuntime {
+): UnitRuntimeState {
   return {
     loadState: read?.loadState ?? 'loaded',
     ...run.states(),

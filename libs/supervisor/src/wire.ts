@@ -1,6 +1,6 @@
 /** The messages between a manager and its supervisor: one JSON object per line over a Unix socket. */
 
-import type { UnitRuntime } from '@cluster/unit-manager'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { parseJsonWith } from './best-effort.ts'
 
@@ -44,7 +44,7 @@ const requestSchema = v.object({
 
 /** Only the states are checked: the supervisor has the same protocol version, so the other fields are trusted. */
 const statesSchema = v.object({ loadState: v.string(), activeState: v.string(), subState: v.string() })
-const runtimeSchema = v.custom<UnitRuntime>((value) => v.is(statesSchema, value))
+const runtimeSchema = v.custom<UnitRuntimeState>((value) => v.is(statesSchema, value))
 
 const replySchema = v.object({
   id: v.number(),
@@ -66,4 +66,4 @@ export type WireError = NonNullable<Reply['error']>
 export const parseRequest = (line: string) => parseJsonWith(requestSchema, line)
 
 /** Parses a line from the supervisor. Returns undefined if it is invalid. */
-export const parseAnswer = (line: string) => parseJsonWith(answerSchema, line)
+export const parseSupervisorMessage = (line: string) => parseJsonWith(answerSchema, line)

@@ -6,12 +6,12 @@ import { createInterface } from 'node:readline'
 import { lockPathOf, readLockHolder } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { diagnosedUnits } from '@cluster/testing/contracts/unit-manager'
-import type { JournalEntry, UnitRuntime } from '@cluster/unit-manager'
+import { failingUnitFixtures } from '@cluster/testing/contracts/unit-manager'
+import type { JournalEntry, UnitRuntimeState } from '@cluster/unit-manager'
 import { diagnose, diagnoseError, loadableUnit } from '@cluster/unit-manager'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { readProcessDescription } from '../src/process-description.ts'
+import { readUnitDescription } from '../src/process-description.ts'
 import { readProcessJournal } from '../src/process-journal.ts'
 import { endProcessSupervisor, type ProcessUnitManager } from '../src/process-unit-manager.ts'
 import { listProcesses } from '../src/service/process-table.ts'
@@ -36,7 +36,7 @@ async function machineWith(files: Readonly<Record<string, string>>): Promise<Mac
   return { directory, units }
 }
 
-const look = async (units: ProcessUnitManager, name: string): Promise<UnitRuntime> => {
+const look = async (units: ProcessUnitManager, name: string): Promise<UnitRuntimeState> => {
   const runtime = (await units.list()).get(name)
   if (runtime === undefined) throw new Error(`${name} is not listed`)
   return runtime
@@ -45,10 +45,10 @@ const look = async (units: ProcessUnitManager, name: string): Promise<UnitRuntim
 async function until(
   units: ProcessUnitManager,
   name: string,
-  holds: (runtime: UnitRuntime) => boolean,
-): Promise<UnitRuntime> {
+  holds: (runtime: UnitRuntimeState) => boolean,
+): Promise<UnitRuntimeState> {
   const changes = units.changes(AbortSignal.timeout(200_000))
-  const lookNow = (): Promise<UnitRuntime | undefined> =>
+  const lookNow = (): Promise<UnitRuntimeState | undefined> =>
     units.list().then(
       (all) => all.get(name),
       (error: unknown) => {
@@ -68,15 +68,15 @@ async function until(
 
 const subState =
   (wanted: string) =>
-  (runtime: UnitRuntime): boolean =>
+  (runtime: UnitRuntimeState): boolean =>
     runtime.subState === wanted
 
-const startAnd = async (units: ProcessUnitManager, name: string, wanted = 'running'): Promise<UnitRuntime> => {
+const startAnd = async (units: ProcessUnitManager, name: string, wanted = 'running'): Promise<UnitRuntimeState> => {
   await units.start(name)
   return until(units, name, subState(wanted))
 }
 
-const mainPidOf = ({ mainPid }: UnitRuntime): number => {
+const mainPidOf = ({ mainPid }: UnitRuntimeState): number => {
   if (mainPid === undefined) throw new Error('no main process')
   return mainPid
 }
@@ -470,7 +470,7 @@ it('options that need systemd are refused at load, by name and line', async () =
 it('units that cannot come up are told apart as under systemd, or refused with the line', async () => {
   const { units } = await machineWith({})
   const refused = new Set<string>()
-  for (const { name, text, line = '' } of diagnosedUnits) {
+  for (const { name, text, line = '' } of failingUnitFixtures) {
     try {
       await units.load(name, loadableUnit(text))
     } catch (error) {
@@ -479,9 +479,9 @@ it('units that cannot come up are told apart as under systemd, or refused with t
       if (name.endsWith('.service')) expect(diagnoseError(name, text, error).line, name).toContain(line)
     }
   }
-  expect(refused.size).toBeLessThan(diagnosedUnits.length / 2)
+  expect(refused.size).toBeLessThan(failingUnitFixtures.length / 2)
   await units.reload()
-  const accepted = diagnosedUnits.filter(({ name }) => !refused.has(name))
+  const accepted = failingUnitFixtures.filter(({ name }) => !refused.has(name))
   for (const { name } of accepted) await units.start(name)
   for (const { name, text, kind, line = '' } of accepted) {
     const seen = await until(units, name, (runtime) => diagnose(name, text, runtime)?.kind === kind)
@@ -527,12 +527,12 @@ it('specifiers are filled in everywhere, not only in commands', async () => {
   )
   await units.reload()
   await startAnd(units, name, 'failed')
-  expect(readProcessDescription(directory, name)).toBe('Shop 7 on m1')
+  expect(readUnitDescription(directory, name)).toBe('Shop 7 on m1')
   await heard({ directory, units }, name, 'working directory /usr/7 cannot be entered')
   await mkdir(join(directory, 'units', `${name}.d`))
   await writeFile(join(directory, 'units', `${name}.d`, 'x.conf'), '[Unit]\nDescription=Store %i\n')
-  expect(readProcessDescription(directory, name)).toBe('Store 7')
-  expect(readProcessDescription(directory, 'gone.service')).toBeUndefined()
+  expect(readUnitDescription(directory, name)).toBe('Store 7')
+  expect(readUnitDescription(directory, 'gone.service')).toBeUndefined()
   await units[Symbol.asyncDispose]()
 })
 

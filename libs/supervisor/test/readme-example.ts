@@ -1,5 +1,5 @@
 import { createProcessUnitManager, endProcessSupervisor } from '@cluster/supervisor'
-import { isUp, loadableUnit } from '@cluster/unit-manager'
+import { isActiveOrActivating, loadableUnit } from '@cluster/unit-manager'
 
 // Unit files, their state and their logs are kept in this folder.
 const directory = './my-units'
@@ -10,7 +10,7 @@ await units.reload()
 await units.start('hello.service')
 for await (const _names of changes) {
   const hello = (await units.list()).get('hello.service')
-  if (hello === undefined || !isUp(hello)) continue
+  if (hello === undefined || !isActiveOrActivating(hello)) continue
   console.log(`hello.service is ${hello.activeState} (${hello.subState})`)
   break
 }

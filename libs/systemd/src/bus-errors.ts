@@ -11,14 +11,14 @@ const timeoutErrors = /^org\.freedesktop\.DBus\.Error\.(?:Timeout|TimedOut)$/
 const accessErrors = /^org\.freedesktop\.DBus\.Error\.(?:AccessDenied|AuthFailed|InteractiveAuthorizationRequired)$/
 
 /** systemd's error for an unknown unit. Calls that stop or remove a unit ignore it. */
-export const noSuchUnit = 'org.freedesktop.systemd1.NoSuchUnit'
+export const noSuchUnitErrorName = 'org.freedesktop.systemd1.NoSuchUnit'
 
 /**
  * Converts a D-Bus error reply.
  *
  * @param what the operation, for the message: `start of a.service`
  */
-export function errorOfReply(what: string, { name, text }: { name: string; text: string }): SystemdError {
+export function fromDbusErrorReply(what: string, { name, text }: { name: string; text: string }): SystemdError {
   if (unavailableErrors.test(name)) {
     return new SystemdError('systemd/unavailable', `${what}: systemd does not answer on the bus: ${text}`, {
       hint: 'check that systemd runs as init of this machine and that dbus.service is active',

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { DBusError, Message, MessageFlag, MessageType, sessionBus } from 'dbus-next'
-import { errorOfReply } from './bus-errors.ts'
+import { fromDbusErrorReply } from './bus-errors.ts'
 
 export type BusCall = {
   /** Describes the operation in error messages: `start of a.service`. */
@@ -154,7 +154,7 @@ export async function connectBus(options: BusOptions): Promise<BusConnection> {
         throw new SystemdError('systemd/unavailable', `${what}: the call cannot be sent`, { cause: error })
       }
       if (ignoredErrors?.includes(error.type) === true) return undefined
-      throw errorOfReply(what, { name: error.type, text: error.text })
+      throw fromDbusErrorReply(what, { name: error.type, text: error.text })
     }
   }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { errorOfReply } from './bus-errors.ts'
+import { fromDbusErrorReply } from './bus-errors.ts'
 import { openDbusUnitManager } from './dbus-unit-manager.ts'
 
 let folder = ''
@@ -70,7 +70,7 @@ it.each([
   ['org.freedesktop.systemd1.BadUnitSetting', 'systemd/refused'],
   ['org.freedesktop.systemd1.NoSuchUnit', 'systemd/refused'],
 ])('%s is %s', (name, code) => {
-  expect(errorOfReply('start of a.service', { name, text: 'why' })).toMatchObject({
+  expect(fromDbusErrorReply('start of a.service', { name, text: 'why' })).toMatchObject({
     code,
     message: expect.stringMatching(/^start of a\.service: .*why$/),
   })

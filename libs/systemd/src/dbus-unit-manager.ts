@@ -10,29 +10,29 @@ import { resolve } from 'node:path'
 import { type Clock, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import {
-  createChangeHub,
+  createUnitChangeEmitter,
   defaultUnitsDirectory,
   type JobKind,
   type JournalEntry,
-  logTailOf,
-  nameTaken,
+  lastLogLines,
   requireManageableName,
   SystemdError,
   type UnitManager,
-  type UnitRuntime,
+  type UnitRuntimeState,
+  unitNameTakenError,
 } from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
-import { noSuchUnit } from './bus-errors.ts'
+import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readJournal } from './journal.ts'
-import { createNameConflicts } from './name-conflicts.ts'
+import { createNameConflictChecker } from './name-conflicts.ts'
 import { stopAndWait } from './stop-and-wait.ts'
-import { callAboutUnit } from './systemd-bus.ts'
+import { managerCallForUnit } from './systemd-bus.ts'
 import { createSystemdClient } from './systemd-client.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
-import { inactiveRuntime } from './watched-unit.ts'
+import { inactiveUnitState } from './watched-unit.ts'
 
 export type DbusUnitManagerOptions = {
   /** `unix:path=…`; default is the system bus. */
@@ -65,7 +65,7 @@ export async function openDbusUnitManager({
   const directory = await openUnitDirectory(unitsDirectory, log)
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock)
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
   const systemd = createSystemdClient({
     address: busAddress,
@@ -81,7 +81,7 @@ export async function openDbusUnitManager({
       void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
   })
   const { call, connection } = systemd
-  const { ownerOf, requireFree } = createNameConflicts(await realpath(unitsDirectory), systemd)
+  const { ownerOf, requireFree } = createNameConflictChecker(await realpath(unitsDirectory), systemd)
   const watch = createUnitWatch({
     connection,
     ownerOf,
@@ -94,7 +94,7 @@ export async function openDbusUnitManager({
   const installer = createUnitInstaller({ directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log })
   const { load, reload, forget, isUnread } = installer
 
-  async function list(): Promise<ReadonlyMap<string, UnitRuntime>> {
+  async function list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
     connection()
     const files = await directory.list()
     await watch.add(files.flatMap(({ name }) => (isUnread(name) ? [] : [name])))
@@ -102,7 +102,7 @@ export async function openDbusUnitManager({
     connection()
     return new Map(
       files.map(({ name, hash, problem }) => {
-        const seen = watch.runtimeOf(name) ?? inactiveRuntime
+        const seen = watch.runtimeOf(name) ?? inactiveUnitState
         const atMostOne = guards.stateOf(name)
         return [name, { ...seen, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) }]
       }),
@@ -142,7 +142,7 @@ export async function openDbusUnitManager({
     await forget(name)
   }
 
-  const resetFailed = (name: string) => call(callAboutUnit(`resetting ${name}`, 'ResetFailedUnit', name))
+  const resetFailed = (name: string) => call(managerCallForUnit(`resetting ${name}`, 'ResetFailedUnit', name))
 
   const members = { start: 'StartUnit', stop: 'StopUnit', restart: 'RestartUnit' } as const
 
@@ -152,7 +152,7 @@ export async function openDbusUnitManager({
       member: members[kind],
       signature: 'ss',
       body: [name, 'replace'],
-      ...(kind === 'stop' && { ignoredErrors: [noSuchUnit] }),
+      ...(kind === 'stop' && { ignoredErrors: [noSuchUnitErrorName] }),
     })
     watch.queued(name, kind, reply?.[0])
   }
@@ -166,7 +166,7 @@ export async function openDbusUnitManager({
     await watch.add([name])
     await watch.settled()
     const seen = watch.runtimeOf(name)
-    if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
+    if (seen?.takenBy !== undefined) throw unitNameTakenError(name, seen.takenBy)
     // An explicit start must work even if the unit has hit its start limit.
     if (seen?.activeState === 'failed') await resetFailed(name)
     guards.clear(name)
@@ -190,7 +190,7 @@ export async function openDbusUnitManager({
     lastLines: async (name, invocationId) => {
       const entries: JournalEntry[] = []
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
-      return logTailOf(entries)
+      return lastLogLines(entries)
     },
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {

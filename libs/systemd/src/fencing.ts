@@ -10,8 +10,8 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
-import type { AtMostOne } from '@cluster/unit-file'
-import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntime } from '@cluster/unit-manager'
+import type { AtMostOneSettings } from '@cluster/unit-file'
+import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
 
 export type FencingGuards = {
   /**
@@ -19,11 +19,11 @@ export type FencingGuards = {
    */
   readonly install: () => { readonly name: string; readonly path: string }
   /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
-  readonly define: (name: string, rules: AtMostOne | undefined) => void
+  readonly define: (name: string, rules: AtMostOneSettings | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
   /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
   readonly clear: (name: string) => void
-  readonly stateOf: (name: string) => UnitRuntime['atMostOne']
+  readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
 }
 
 /** Appends `BindsTo=` and `After=` on the unit's guard: a service that exits at the unit's fencing deadline. */
@@ -38,7 +38,7 @@ const instanceOf = (name: string): string =>
 
 /** All methods that write throw SystemdError `systemd/directory`. */
 export function createFencingGuards(folder: string, clock: Clock): FencingGuards {
-  const units = new Map<string, AtMostOne>()
+  const units = new Map<string, AtMostOneSettings>()
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
   /** Synchronous on purpose: the directory is on tmpfs, while a slow disk may be blocking libuv's thread pool. */

@@ -6,7 +6,7 @@ import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promis
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import { environmentOf } from '@cluster/unit-file'
+import { parseEnvAssignments } from '@cluster/unit-file'
 import {
   type HostUnit,
   type HostUnitFile,
@@ -40,7 +40,7 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
   const properties = `Id,FragmentPath,DropInPaths,ActiveState,MainPID,InvocationID,${needs}`
   const patterns = names.length === 0 ? ['*.service'] : names
   const shown = await systemctl('show', `--property=${properties}`, '--', ...patterns)
-  const units = shown.split('\n\n').map((block) => environmentOf(block.split('\n')))
+  const units = shown.split('\n\n').map((block) => parseEnvAssignments(block.split('\n')))
   return await Promise.all(
     units
       .filter((unit) => (names.length > 0 ? unit.has('Id') : unit.get('ActiveState') === 'active'))
@@ -86,7 +86,11 @@ async function copy(from: string, to: string): Promise<void> {
  * @param directory fleetd's unit directory
  * @throws SystemdError, after the original files have been restored
  */
-export async function takeOver({ name, files, ...before }: HostUnit, text: string, directory: string): Promise<void> {
+export async function takeOverHostUnit(
+  { name, files, ...before }: HostUnit,
+  text: string,
+  directory: string,
+): Promise<void> {
   // Also remove its links in targets, since fleetd starts it from now on. `systemctl disable` would disable its `Also=`
   // units, too.
   const targets = (await readdir(ownFolder)).filter((folder) => /\.target\.(wants|requires)$/.test(folder))

@@ -7,6 +7,6 @@
  */
 export { type DbusUnitManagerOptions, openDbusUnitManager } from './dbus-unit-manager.ts'
 export { readBootId, readMachineId } from './host.ts'
-export { readHostUnits, takeOver } from './host-units.ts'
+export { readHostUnits, takeOverHostUnit } from './host-units.ts'
 export { type JournalQuery, readJournal } from './journal.ts'
 export { stopOrphanedContainers } from './orphaned-containers.ts'

@@ -1,15 +1,15 @@
 /** Detects host units that have the same name as one of ours. */
 import { join } from 'node:path'
-import { nameTaken } from '@cluster/unit-manager'
+import { unitNameTakenError } from '@cluster/unit-manager'
 import { maskedError } from './bus-errors.ts'
 import { findHostUnitFile, isImplicitSlice, resolveSymlinks } from './host-unit-files.ts'
-import { isUpWithoutFile } from './systemd-bus.ts'
+import { isActiveWithoutUnitFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 
-export type NameConflicts = ReturnType<typeof createNameConflicts>
+export type UnitNameConflictChecker = ReturnType<typeof createNameConflictChecker>
 
 /** @param directory the real path of our unit directory, with symlinks resolved */
-export function createNameConflicts(directory: string, { folders, connection }: SystemdClient) {
+export function createNameConflictChecker(directory: string, { folders, connection }: SystemdClient) {
   const realPathOf = (name: string): string => join(directory, name)
 
   /** Returns `fragmentPath` if systemd loaded the unit from a host file instead of ours. */
@@ -26,8 +26,9 @@ export function createNameConflicts(directory: string, { folders, connection }: 
   async function requireFree(name: string, unitName: string): Promise<void> {
     const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
     if (owner?.isMask === true) throw maskedError(`load of ${unitName}`, name, owner.path)
-    if (owner !== undefined) throw nameTaken(name, owner.path)
-    if (!isImplicitSlice(name) && (await isUpWithoutFile(connection(), name))) throw nameTaken(name, undefined)
+    if (owner !== undefined) throw unitNameTakenError(name, owner.path)
+    if (!isImplicitSlice(name) && (await isActiveWithoutUnitFile(connection(), name)))
+      throw unitNameTakenError(name, undefined)
   }
 
   return { ownerOf, requireFree }

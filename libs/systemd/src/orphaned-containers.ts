@@ -4,11 +4,11 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
-import { autoRestartDirectory, stopPermanentlyScript } from '@cluster/unit-manager'
+import { containerStopScript, restartPolicyRecordDirectory } from '@cluster/unit-manager'
 import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
 export type OrphanedContainerOptions = {
-  /** The directory with one file per unit: a boot ID and the container client. Default: `autoRestartDirectory`. */
+  /** The directory with one file per unit: a boot ID and the container client. Default: `restartPolicyRecordDirectory`. */
   readonly folder?: string
   readonly bootId: string
   readonly clock: Clock
@@ -22,7 +22,7 @@ const pauseMs = 3000
 
 /** Resolves when all orphaned containers are stopped, or when the retries are exhausted. */
 export async function stopOrphanedContainers(
-  { folder = autoRestartDirectory, bootId, clock, log, run = runAsTransientUnit }: OrphanedContainerOptions,
+  { folder = restartPolicyRecordDirectory, bootId, clock, log, run = runAsTransientUnit }: OrphanedContainerOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const clientOf = (unit: string): string | undefined => {
@@ -34,7 +34,7 @@ export async function stopOrphanedContainers(
       // The unit may have started here again meanwhile.
       const client = clientOf(unit)
       if (client === undefined) return
-      if ((await run(['/bin/sh', '-c', stopPermanentlyScript(client, unit)])) === undefined) {
+      if ((await run(['/bin/sh', '-c', containerStopScript(client, unit)])) === undefined) {
         if (clientOf(unit) === undefined) return
         log.info('containers of an earlier boot are stopped', { unit })
         rmSync(`${folder}/${unit}`, { force: true })

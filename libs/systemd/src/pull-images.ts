@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from '@cluster/prelude'
-import { containerRuns, optionsOfText } from '@cluster/unit-file'
+import { findContainerRunCommands, readOptionsOrEmpty } from '@cluster/unit-file'
 import { canPrePull } from '@cluster/unit-manager'
 import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
 
@@ -13,9 +13,9 @@ export function createImagePuller(log: Logger, run: RunCommand = runAsTransientU
   const wanted = new Set<string>()
   let last: Promise<void> = Promise.resolve()
   return (text) => {
-    for (const { section, name, value } of optionsOfText(text)) {
+    for (const { section, name, value } of readOptionsOrEmpty(text)) {
       if (section !== 'Service' || !name.startsWith('ExecStart')) continue
-      for (const { client, image } of containerRuns(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
+      for (const { client, image } of findContainerRunCommands(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
         const key = `${client} ${image}`
         // Skip images with specifiers or variables, which only systemd can expand.
         if (wanted.has(key) || /[%$]/.test(key)) continue

@@ -1,13 +1,13 @@
 /** Enqueues a stop job and waits until the unit is inactive or failed. */
 
 import type { Clock } from '@cluster/prelude'
-import { type ChangeHub, hasEnded, SystemdError } from '@cluster/unit-manager'
+import { hasEnded, SystemdError, type UnitChangeEmitter } from '@cluster/unit-manager'
 import type { UnitWatch } from './unit-watch.ts'
 
 export type StopOptions = {
   readonly requestStop: () => Promise<void>
   readonly watch: Pick<UnitWatch, 'settled' | 'runtimeOf'>
-  readonly hub: ChangeHub
+  readonly hub: UnitChangeEmitter
   readonly timeoutMs: number
   readonly clock: Clock
   /** @throws SystemdError `systemd/unavailable` when the connection is lost */

@@ -2,10 +2,10 @@
 
 import { hasEnded } from '@cluster/unit-manager'
 import type { BusCall, BusConnection } from './bus.ts'
-import { noSuchUnit } from './bus-errors.ts'
+import { noSuchUnitErrorName } from './bus-errors.ts'
 import { unitObjectPath } from './object-path.ts'
 
-export const systemdName = 'org.freedesktop.systemd1'
+export const systemdBusName = 'org.freedesktop.systemd1'
 export const managerPath = '/org/freedesktop/systemd1'
 export const managerInterface = 'org.freedesktop.systemd1.Manager'
 export const unitInterface = 'org.freedesktop.systemd1.Unit'
@@ -23,7 +23,7 @@ export type ListedUnit = {
 
 /** Errors for an object that no longer exists, or a property that this systemd version lacks. */
 const notFoundErrors: readonly string[] = [
-  noSuchUnit,
+  noSuchUnitErrorName,
   'org.freedesktop.DBus.Error.UnknownObject',
   'org.freedesktop.DBus.Error.UnknownProperty',
   'org.freedesktop.DBus.Error.UnknownInterface',
@@ -31,15 +31,15 @@ const notFoundErrors: readonly string[] = [
 ]
 
 export const callManager = (connection: BusConnection, call: ManagerCall): Promise<readonly unknown[] | undefined> =>
-  connection.call({ ...call, destination: systemdName, path: managerPath, interface: managerInterface })
+  connection.call({ ...call, destination: systemdBusName, path: managerPath, interface: managerInterface })
 
 /** A call of the Manager interface that takes a unit's name, and gives undefined if systemd has no such unit. */
-export const callAboutUnit = (what: string, member: string, name: string): ManagerCall => ({
+export const managerCallForUnit = (what: string, member: string, name: string): ManagerCall => ({
   what,
   member,
   signature: 's',
   body: [name],
-  ignoredErrors: [noSuchUnit],
+  ignoredErrors: [noSuchUnitErrorName],
 })
 
 /** Reads a property of a systemd object. Returns undefined if the object or the property does not exist. */
@@ -49,7 +49,7 @@ export async function readProperty(
 ): Promise<unknown> {
   const body = await connection.call({
     what,
-    destination: systemdName,
+    destination: systemdBusName,
     path,
     interface: propertiesInterface,
     member: 'Get',
@@ -68,7 +68,7 @@ export const refUnit = (connection: BusConnection, name: string): Promise<unknow
   connection.call({ ...unitObject(name), what: `reference to ${name}`, member: 'Ref' })
 
 const unitObject = (name: string) => ({
-  destination: systemdName,
+  destination: systemdBusName,
   path: unitObjectPath(name),
   interface: unitInterface,
 })
@@ -83,19 +83,19 @@ export function unrefUnit(connection: BusConnection, name: string): Promise<unkn
 export async function listUnits(connection: BusConnection, names: readonly string[]): Promise<readonly ListedUnit[]> {
   if (names.length === 0) return []
   const call = { what: 'list of units', member: 'ListUnitsByNames', signature: 'as', body: [names] }
-  const rows = itemsOf((await callManager(connection, call))?.[0])
+  const rows = dbusArrayItems((await callManager(connection, call))?.[0])
   // Rows are in request order. The name in a row is the unit's primary name, which differs for an alias.
   return names.flatMap((name, index) => {
-    const [, , loadState, activeState, subState] = itemsOf(rows[index])
+    const [, , loadState, activeState, subState] = dbusArrayItems(rows[index])
     if (typeof loadState !== 'string' || typeof activeState !== 'string' || typeof subState !== 'string') return []
     return [{ name, loadState, activeState, subState }]
   })
 }
 
 /** Whether systemd has an active unit of this name that has no unit file, such as a manual mount. */
-export async function isUpWithoutFile(connection: BusConnection, name: string): Promise<boolean> {
+export async function isActiveWithoutUnitFile(connection: BusConnection, name: string): Promise<boolean> {
   // Unlike `LoadUnit`, `GetUnit` finds only units that are already in memory.
-  const [path] = (await callManager(connection, callAboutUnit(`search for ${name}`, 'GetUnit', name))) ?? []
+  const [path] = (await callManager(connection, managerCallForUnit(`search for ${name}`, 'GetUnit', name))) ?? []
   if (typeof path !== 'string') return false
   const [loadState, activeState, fragment] = await Promise.all(
     ['LoadState', 'ActiveState', 'FragmentPath'].map((key) =>
@@ -110,4 +110,4 @@ export const variantValue = (variant: unknown): unknown =>
   typeof variant === 'object' && variant !== null && 'value' in variant ? variant.value : undefined
 
 /** The items of a D-Bus array or struct; none for any other value. */
-export const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
+export const dbusArrayItems = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])

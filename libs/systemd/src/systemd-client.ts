@@ -5,13 +5,13 @@ import { SystemdError } from '@cluster/unit-manager'
 import { type BusConnection, type BusSignal, connectBus } from './bus.ts'
 import {
   callManager,
-  itemsOf,
+  dbusArrayItems,
   type ManagerCall,
   managerInterface,
   managerPath,
   propertiesInterface,
   readProperty,
-  systemdName,
+  systemdBusName,
 } from './systemd-bus.ts'
 
 export type SystemdClientOptions = {
@@ -46,10 +46,10 @@ const busPath = '/org/freedesktop/DBus'
 
 /** D-Bus match rules for the signals that we subscribe to. */
 const matches: readonly string[] = [
-  `type='signal',sender='${systemdName}',interface='${managerInterface}',member='JobRemoved'`,
-  `type='signal',sender='${systemdName}',interface='${managerInterface}',member='Reloading'`,
-  `type='signal',sender='${systemdName}',interface='${propertiesInterface}',member='PropertiesChanged',path_namespace='${managerPath}/unit'`,
-  `type='signal',sender='${busName}',interface='${busName}',member='NameOwnerChanged',arg0='${systemdName}'`,
+  `type='signal',sender='${systemdBusName}',interface='${managerInterface}',member='JobRemoved'`,
+  `type='signal',sender='${systemdBusName}',interface='${managerInterface}',member='Reloading'`,
+  `type='signal',sender='${systemdBusName}',interface='${propertiesInterface}',member='PropertiesChanged',path_namespace='${managerPath}/unit'`,
+  `type='signal',sender='${busName}',interface='${busName}',member='NameOwnerChanged',arg0='${systemdBusName}'`,
 ]
 
 /** Creates a client that is not connected yet; call `open`. */
@@ -74,7 +74,7 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
       for (const rule of matches) await connection.call({ ...addMatch, signature: 's', body: [rule] })
       await callManager(connection, { what, member: 'Subscribe' })
       const unitPath = { what: 'folders of unit files', path: managerPath, from: managerInterface, key: 'UnitPath' }
-      folders = itemsOf(await readProperty(connection, unitPath)).filter((folder) => typeof folder === 'string')
+      folders = dbusArrayItems(await readProperty(connection, unitPath)).filter((folder) => typeof folder === 'string')
       if (!connection.isOpen() || closing.signal.aborted) throw new SystemdError('systemd/unavailable', 'lost again')
     } catch (error) {
       connection.close()

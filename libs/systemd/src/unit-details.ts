@@ -1,26 +1,26 @@
 /** Reads the properties that explain a unit's state: its unmet condition, its failed command, the cause of a failed job. */
 
 import {
-  activityOf,
-  dependencyFailed,
+  classifyActiveState,
+  dependencyFailedMessage,
   hasEnded,
-  serviceAlreadyActive,
-  triggerNotLoaded,
+  serviceAlreadyActiveMessage,
+  triggerNotLoadedMessage,
   type UnitExit,
   unitTypeOf,
 } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
-import { itemsOf, listUnits, readProperty, unitInterface } from './systemd-bus.ts'
+import { dbusArrayItems, listUnits, readProperty, unitInterface } from './systemd-bus.ts'
 import {
   controlCommandKeys,
-  failedCommandOf,
+  dbusInterfaceByUnitType,
+  findFailedExecCommand,
+  findUnmetCondition,
   hasMainProcessFailed,
-  interfaceOfType,
-  isPulling,
-  numberOf,
-  textOf,
-  unmetConditionOf,
+  isPullingImage,
+  propertyAsNumber,
+  propertyAsString,
 } from './unit-properties.ts'
 import type { WatchedUnit } from './watched-unit.ts'
 
@@ -31,12 +31,12 @@ export function createPropertyReader(connection: () => BusConnection) {
   const ofUnit = (unit: WatchedUnit, key: string): Promise<unknown> =>
     property(unitObjectPath(unit.name), unitInterface, key)
   const ofType = (unit: WatchedUnit, key: string): Promise<unknown> =>
-    property(unitObjectPath(unit.name), interfaceOfType.get(unitTypeOf(unit.name)) ?? unitInterface, key)
+    property(unitObjectPath(unit.name), dbusInterfaceByUnitType.get(unitTypeOf(unit.name)) ?? unitInterface, key)
   return { property, ofUnit, ofType }
 }
 
 /** Returns a function that updates a unit's unmet condition, failed command, image pull flag and job result. */
-export function createDetailReader(connection: () => BusConnection): (unit: WatchedUnit) => Promise<void> {
+export function createFailureDetailReader(connection: () => BusConnection): (unit: WatchedUnit) => Promise<void> {
   const { ofUnit, ofType } = createPropertyReader(connection)
 
   async function readDetails(unit: WatchedUnit): Promise<void> {
@@ -44,8 +44,8 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
     const testedAsOf = `${properties['ConditionTimestampMonotonic']} ${properties['AssertTimestampMonotonic']}`
     if (unit.unmet.asOf !== testedAsOf) unit.unmet = { condition: await unmetCondition(unit), asOf: testedAsOf }
     unit.run.failedCommand = await failedCommand(unit)
-    const runs = { 'start-pre': 'ExecStartPre', start: 'ExecStart' }[textOf(properties['SubState']) ?? '']
-    unit.isPulling = runs !== undefined && isPulling(await ofType(unit, runs))
+    const runs = { 'start-pre': 'ExecStartPre', start: 'ExecStart' }[propertyAsString(properties['SubState']) ?? '']
+    unit.isPulling = runs !== undefined && isPullingImage(await ofType(unit, runs))
     const { job, jobEnd } = unit
     if (job === undefined || jobEnd === undefined) return
     unit.jobEnd = undefined
@@ -55,13 +55,13 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
 
   async function unmetCondition(unit: WatchedUnit): Promise<string | undefined> {
     const { properties } = unit
-    const testedAt = numberOf(properties['ConditionTimestampMonotonic'])
-    const assertedAt = numberOf(properties['AssertTimestampMonotonic'])
+    const testedAt = propertyAsNumber(properties['ConditionTimestampMonotonic'])
+    const assertedAt = propertyAsNumber(properties['AssertTimestampMonotonic'])
     if (testedAt > 0 && properties['ConditionResult'] === false)
-      return unmetConditionOf(await ofUnit(unit, 'Conditions'))
+      return findUnmetCondition(await ofUnit(unit, 'Conditions'))
     // systemd checks conditions before assertions, so an older assertion result belongs to an earlier start.
     if (assertedAt > 0 && assertedAt >= testedAt && properties['AssertResult'] === false) {
-      return unmetConditionOf(await ofUnit(unit, 'Asserts'))
+      return findUnmetCondition(await ofUnit(unit, 'Asserts'))
     }
     return undefined
   }
@@ -69,15 +69,17 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
   /** The failed command, unless it is the first `ExecStart=`. */
   async function failedCommand(unit: WatchedUnit): Promise<UnitExit | undefined> {
     const { properties, run } = unit
-    const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(textOf(properties['Result']) ?? '')
+    const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(
+      propertyAsString(properties['Result']) ?? '',
+    )
     if (unitTypeOf(unit.name) !== 'service' || !hasFailed) return undefined
     if (run.failedCommand !== undefined) return run.failedCommand
     if (hasMainProcessFailed(properties)) {
-      const exit = failedCommandOf('ExecStart', await ofType(unit, 'ExecStart'))
+      const exit = findFailedExecCommand('ExecStart', await ofType(unit, 'ExecStart'))
       return exit?.command?.index === 0 ? undefined : exit
     }
     for (const key of controlCommandKeys) {
-      const exit = failedCommandOf(key, await ofType(unit, key))
+      const exit = findFailedExecCommand(key, await ofType(unit, key))
       if (exit !== undefined) return exit
     }
     return undefined
@@ -85,7 +87,7 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
 
   /** The result of a start job, with an explanation if the unit's state does not show why it failed. */
   async function endOfStart(unit: WatchedUnit, result: string): Promise<{ result: string; why?: string | undefined }> {
-    const activity = activityOf(textOf(unit.properties['ActiveState']) ?? '')
+    const activity = classifyActiveState(propertyAsString(unit.properties['ActiveState']) ?? '')
     if (activity !== 'ended') return { result }
     if (result === 'done' && unit.unmet.condition !== undefined) return { result: 'skipped' }
     if (result === 'dependency') return { result, why: await whyDependency(unit) }
@@ -102,16 +104,16 @@ export function createDetailReader(connection: () => BusConnection): (unit: Watc
       others.find(({ activeState }) => activeState === 'failed') ??
       others.find(({ loadState }) => loadState !== 'loaded') ??
       others.find(({ activeState }) => hasEnded(activeState))
-    return blamed === undefined ? undefined : dependencyFailed(blamed.name)
+    return blamed === undefined ? undefined : dependencyFailedMessage(blamed.name)
   }
 
   async function whyTrigger(unit: WatchedUnit): Promise<string | undefined> {
-    const [name] = itemsOf(await ofUnit(unit, 'Triggers'))
+    const [name] = dbusArrayItems(await ofUnit(unit, 'Triggers'))
     if (typeof name !== 'string') return undefined
     const [other] = await listUnits(connection(), [name])
-    if (other?.loadState !== 'loaded') return triggerNotLoaded(name)
+    if (other?.loadState !== 'loaded') return triggerNotLoadedMessage(name)
     // The service's state is not checked, because it may have stopped since the job failed.
-    return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActive(name) : undefined
+    return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActiveMessage(name) : undefined
   }
 
   return readDetails

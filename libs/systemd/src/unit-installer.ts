@@ -1,13 +1,13 @@
 /** Writes unit files, links and enables them in systemd, and reloads systemd when that is needed. */
 
 import type { Logger } from '@cluster/prelude'
-import { atMostOneOfText, installOptions, installSectionNames, renderOptions } from '@cluster/unit-file'
-import { type ChangeHub, type LoadableUnit, nameTaken, SystemdError } from '@cluster/unit-manager'
+import { installOptions, readAtMostOneFromText, renderOptions, unitsListedInInstallKey } from '@cluster/unit-file'
+import { type LoadableUnit, SystemdError, type UnitChangeEmitter, unitNameTakenError } from '@cluster/unit-manager'
 import type { UnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { type FencingGuards, withFencingGuard } from './fencing.ts'
-import type { NameConflicts } from './name-conflicts.ts'
+import type { UnitNameConflictChecker } from './name-conflicts.ts'
 import { createImagePuller } from './pull-images.ts'
-import { callAboutUnit } from './systemd-bus.ts'
+import { managerCallForUnit } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
 import type { UnitWatch } from './unit-watch.ts'
 
@@ -16,8 +16,8 @@ export type UnitInstallerOptions = {
   readonly systemd: SystemdClient
   readonly watch: UnitWatch
   readonly guards: FencingGuards
-  readonly hub: ChangeHub
-  readonly requireFree: NameConflicts['requireFree']
+  readonly hub: UnitChangeEmitter
+  readonly requireFree: UnitNameConflictChecker['requireFree']
   readonly callTimeoutMs: number
   readonly log: Logger
 }
@@ -39,12 +39,12 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
     connection()
     const before = await directory.read(name)
     const seen = watch.runtimeOf(name)
-    if (seen?.takenBy !== undefined) throw nameTaken(name, seen.takenBy)
+    if (seen?.takenBy !== undefined) throw unitNameTakenError(name, seen.takenBy)
     const isNew = before === undefined && seen === undefined
     // The symlinks of an [Install] section change the dependencies of units that systemd has already loaded.
     if (!isNew || installSection(unit.text) !== '' || (await isKnown(name))) isStale = true
     if (isNew) await requireFree(name, name)
-    for (const alias of installSectionNames(name, unit.text, 'Alias'))
+    for (const alias of unitsListedInInstallKey(name, unit.text, 'Alias'))
       if (alias !== name) await requireFree(alias, name)
     await write(name, unit.text)
     if (seen === undefined) unread.add(name)
@@ -63,7 +63,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
 
   /** Writes a unit file, bound to a fencing guard if it has `AtMostOne=true`. */
   async function write(name: string, text: string): Promise<void> {
-    const rules = atMostOneOfText(name, text)
+    const rules = readAtMostOneFromText(name, text)
     if (rules !== undefined) {
       const template = guards.install()
       await enable(template.name, template.path, '')
@@ -75,7 +75,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
 
   /** Whether systemd has the unit in memory, even if only as another unit's dependency. */
   const isKnown = async (name: string): Promise<boolean> =>
-    (await call(callAboutUnit(`looking for ${name}`, 'GetUnit', name))) !== undefined
+    (await call(managerCallForUnit(`looking for ${name}`, 'GetUnit', name))) !== undefined
 
   /** Links the file into systemd's load path, and enables the unit if it has an [Install] section. A reboot undoes both. */
   async function enable(name: string, path: string, text: string): Promise<void> {
@@ -91,7 +91,11 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
 
   /** Removes all symlinks of the unit. */
   const disable = (name: string): Promise<unknown> =>
-    call({ ...callAboutUnit(`disabling ${name}`, 'DisableUnitFiles', name), signature: 'asb', body: [[name], true] })
+    call({
+      ...managerCallForUnit(`disabling ${name}`, 'DisableUnitFiles', name),
+      signature: 'asb',
+      body: [[name], true],
+    })
 
   /** Restores the previous file and symlinks after a failed load. */
   async function rollBack(name: string, path: string, before: string | undefined): Promise<void> {

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import {
-  failedCommandOf,
-  isPulling,
+  findFailedExecCommand,
+  findUnmetCondition,
+  isPullingImage,
   type Properties,
-  runtimeOfProperties,
-  unmetConditionOf,
+  unitRuntimeFromProperties,
 } from './unit-properties.ts'
 
 const exited = { ExecMainCode: 1, ExecMainStatus: 0 }
@@ -37,7 +37,7 @@ it.each<[what: string, properties: Properties, wasStopped: true | undefined, nam
   ['a socket that was closed', { ...ended, ...times(1, 2, 10, 0) }, true, 'a.socket'],
   ['a socket that never was open', { ...ended, ...times(0, 0, 0, 0) }, undefined, 'a.socket'],
 ])('%s', (_what, properties, wasStopped, name = 'a.service') => {
-  expect(runtimeOfProperties(name, properties, undefined).wasStopped).toBe(wasStopped)
+  expect(unitRuntimeFromProperties(name, properties, undefined).wasStopped).toBe(wasStopped)
 })
 
 it('finds the command that failed, past those whose failure is ignored', () => {
@@ -53,13 +53,15 @@ it('finds the command that failed, past those whose failure is ignored', () => {
     code,
     status,
   ]
-  expect(failedCommandOf('ExecStartPre', [command(true, 1, 1), command(false, 1, 0), command(false, 3, 11)])).toEqual({
+  expect(
+    findFailedExecCommand('ExecStartPre', [command(true, 1, 1), command(false, 1, 0), command(false, 3, 11)]),
+  ).toEqual({
     kind: 'killed',
     signal: 11,
     dumpedCore: true,
     command: { key: 'ExecStartPre', index: 2 },
   })
-  expect(failedCommandOf('ExecStartPre', [command(false, 0, 0)])).toBeUndefined()
+  expect(findFailedExecCommand('ExecStartPre', [command(false, 0, 0)])).toBeUndefined()
 })
 
 it('names the condition that was not met as it is written', () => {
@@ -70,9 +72,9 @@ it('names the condition that was not met as it is written', () => {
     path,
     outcome,
   ]
-  expect(unmetConditionOf([row(true, false, '/a', -1), row(false, true, '/b', -1)])).toBe('ConditionPathExists=!/b')
-  expect(unmetConditionOf([row(true, false, '/a', -1), row(true, false, '/b', -1)])).toBe('ConditionPathExists=|/a')
-  expect(unmetConditionOf([row(false, false, '/a', 1), row(false, false, '/b', 0)])).toBeUndefined()
+  expect(findUnmetCondition([row(true, false, '/a', -1), row(false, true, '/b', -1)])).toBe('ConditionPathExists=!/b')
+  expect(findUnmetCondition([row(true, false, '/a', -1), row(true, false, '/b', -1)])).toBe('ConditionPathExists=|/a')
+  expect(findUnmetCondition([row(false, false, '/a', 1), row(false, false, '/b', 0)])).toBeUndefined()
 })
 
 it('containers: a unit counts as pulling only while its pull command runs', () => {
@@ -89,8 +91,10 @@ it('containers: a unit counts as pulling only while its pull command runs', () =
     0,
   ]
   const removed = command(2, 7, '/usr/bin/docker', 'rm', 'web')
-  expect(isPulling([removed, command(0, 8, '/usr/bin/docker', 'pull', 'nginx')])).toBe(true)
-  expect(isPulling([removed, command(0, 0, '/usr/bin/docker', 'pull', 'nginx')])).toBe(false)
-  expect(isPulling([command(3, 8, '/usr/bin/docker', 'pull', 'nginx'), command(0, 9, '/bin/sleep', '1')])).toBe(false)
-  expect(isPulling(undefined)).toBe(false)
+  expect(isPullingImage([removed, command(0, 8, '/usr/bin/docker', 'pull', 'nginx')])).toBe(true)
+  expect(isPullingImage([removed, command(0, 0, '/usr/bin/docker', 'pull', 'nginx')])).toBe(false)
+  expect(isPullingImage([command(3, 8, '/usr/bin/docker', 'pull', 'nginx'), command(0, 9, '/bin/sleep', '1')])).toBe(
+    false,
+  )
+  expect(isPullingImage(undefined)).toBe(false)
 })

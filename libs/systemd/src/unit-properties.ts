@@ -9,10 +9,10 @@ import {
   isTerminationSignal,
   pullsImage,
   type UnitExit,
-  type UnitRuntime,
+  type UnitRuntimeState,
   unitTypeOf,
 } from '@cluster/unit-manager'
-import { itemsOf } from './systemd-bus.ts'
+import { dbusArrayItems } from './systemd-bus.ts'
 
 /**
  * D-Bus properties by name. The Unit interface and the type's interface share one record; their names do not collide.
@@ -44,17 +44,17 @@ export const serviceProperties = [
 ] as const
 
 /** For each unit type with a `Result` property, the D-Bus interface that has it. */
-export const interfaceOfType: ReadonlyMap<string, string> = new Map(
+export const dbusInterfaceByUnitType: ReadonlyMap<string, string> = new Map(
   ['Service', 'Socket', 'Timer', 'Path', 'Mount', 'Automount'].map((type) => [
     type.toLowerCase(),
     `org.freedesktop.systemd1.${type}`,
   ]),
 )
 
-export const numberOf = (value: unknown): number =>
+export const propertyAsNumber = (value: unknown): number =>
   typeof value === 'number' || typeof value === 'bigint' ? Number(value) : 0
 
-export const textOf = (value: unknown): string | undefined =>
+export const propertyAsString = (value: unknown): string | undefined =>
   typeof value === 'string' && value !== '' ? value : undefined
 
 /** 16 bytes as hex digits; undefined for a unit without an invocation (no bytes). */
@@ -69,19 +69,19 @@ export const normalizeProperty = (key: string, value: unknown): unknown =>
   key === 'InvocationID' ? hexOf(value) : value
 
 /** Derives the state, result and exit of the unit's current or last invocation from its properties. */
-export function runtimeOfProperties(
+export function unitRuntimeFromProperties(
   name: string,
   properties: Properties,
   failedCommand: UnitExit | undefined,
-): Pick<UnitRuntime, 'activeState' | 'subState' | 'result' | 'mainPid' | 'exit' | 'wasStopped'> {
-  const activeState = textOf(properties['ActiveState']) ?? 'inactive'
-  const result = textOf(properties['Result'])
-  const mainPid = numberOf(properties['MainPID'])
+): Pick<UnitRuntimeState, 'activeState' | 'subState' | 'result' | 'mainPid' | 'exit' | 'wasStopped'> {
+  const activeState = propertyAsString(properties['ActiveState']) ?? 'inactive'
+  const result = propertyAsString(properties['Result'])
+  const mainPid = propertyAsNumber(properties['MainPID'])
   const mainExit = mainPid > 0 ? undefined : mainExitOf(properties)
   const exit = failedCommand ?? mainExit
   return {
     activeState,
-    subState: textOf(properties['SubState']) ?? 'dead',
+    subState: propertyAsString(properties['SubState']) ?? 'dead',
     ...(result !== undefined && { result }),
     ...(mainPid > 0 && { mainPid }),
     ...(exit !== undefined && { exit }),
@@ -94,7 +94,7 @@ const [exited, killed, dumped] = [1, 2, 3]
 
 /** How the main process ended. systemd clears these properties at the next start. */
 const mainExitOf = (properties: Properties): UnitExit | undefined =>
-  exitOf(numberOf(properties['ExecMainCode']), numberOf(properties['ExecMainStatus']))
+  exitOf(propertyAsNumber(properties['ExecMainCode']), propertyAsNumber(properties['ExecMainStatus']))
 
 function exitOf(code: number, status: number): UnitExit | undefined {
   if (code === exited) return { kind: 'exited', status }
@@ -103,7 +103,7 @@ function exitOf(code: number, status: number): UnitExit | undefined {
 }
 
 function wasStopped(name: string, properties: Properties, exit: UnitExit | undefined): boolean {
-  const at = (key: string): number => numberOf(properties[key])
+  const at = (key: string): number => propertyAsNumber(properties[key])
   const [up, down] = [at('ActiveEnterTimestampMonotonic'), at('ActiveExitTimestampMonotonic')]
   const wasUp = up > 0 && up >= at('InactiveExitTimestampMonotonic') && down >= up
   // A unit without a main process leaves `active` only on a stop job, or when it fails with `resources`.
@@ -138,29 +138,29 @@ export const hasMainProcessFailed = (properties: Properties): boolean => {
  * Finds the first failed command in an `Exec…` property. Each row holds: path, arguments, ignore-failure flag, four
  * timestamps (start and exit, realtime and monotonic), PID, code, status.
  */
-export function failedCommandOf(key: string, value: unknown): UnitExit | undefined {
-  for (const [index, [, , isIgnored, , , , , , code, status]] of itemsOf(value).map(itemsOf).entries()) {
-    const exit = isIgnored === true ? undefined : exitOf(numberOf(code), numberOf(status))
+export function findFailedExecCommand(key: string, value: unknown): UnitExit | undefined {
+  for (const [index, [, , isIgnored, , , , , , code, status]] of dbusArrayItems(value).map(dbusArrayItems).entries()) {
+    const exit = isIgnored === true ? undefined : exitOf(propertyAsNumber(code), propertyAsNumber(status))
     if (exit !== undefined && !isClean(exit)) return { ...exit, command: { key, index } }
   }
   return undefined
 }
 
 /** Whether the running command of an `Exec…` property is an image pull, for which a start may wait much longer. */
-export const isPulling = (value: unknown): boolean =>
-  itemsOf(value).some((command) => {
-    const [, argv, , , , , endedAt, pid] = itemsOf(command)
-    return pullsImage(itemsOf(argv).join(' ')) && numberOf(pid) > 0 && numberOf(endedAt) === 0
+export const isPullingImage = (value: unknown): boolean =>
+  dbusArrayItems(value).some((command) => {
+    const [, argv, , , , , endedAt, pid] = dbusArrayItems(command)
+    return pullsImage(dbusArrayItems(argv).join(' ')) && propertyAsNumber(pid) > 0 && propertyAsNumber(endedAt) === 0
   })
 
 /**
  * Finds the failed entry in the `Conditions` or `Asserts` property and renders it in unit file syntax. Each row holds:
  * name, trigger flag (`|`), negation (`!`), parameter, result (negative if failed).
  */
-export function unmetConditionOf(value: unknown): string | undefined {
-  const failed = itemsOf(value)
-    .map(itemsOf)
-    .filter((row) => numberOf(row[4]) < 0)
+export function findUnmetCondition(value: unknown): string | undefined {
+  const failed = dbusArrayItems(value)
+    .map(dbusArrayItems)
+    .filter((row) => propertyAsNumber(row[4]) < 0)
   const [name, trigger, negate, parameter] = failed.find((row) => row[1] !== true) ?? failed[0] ?? []
   if (name === undefined) return undefined
   return `${name}=${trigger === true ? '|' : ''}${negate === true ? '!' : ''}${parameter}`

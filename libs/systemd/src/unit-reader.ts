@@ -1,19 +1,19 @@
 /** Reads the complete state of units from systemd: when they are first watched, and again after a daemon-reload. */
 
 import { getOrCreate, isClusterError } from '@cluster/prelude'
-import { activityOf, hasEnded, type JobKind, unitTypeOf } from '@cluster/unit-manager'
+import { classifyActiveState, hasEnded, type JobKind, unitTypeOf } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
-import { itemsOf, type ListedUnit, listUnits, refUnit } from './systemd-bus.ts'
+import { dbusArrayItems, type ListedUnit, listUnits, refUnit } from './systemd-bus.ts'
 import { createPropertyReader } from './unit-details.ts'
 import {
-  interfaceOfType,
+  dbusInterfaceByUnitType,
   normalizeProperty,
-  numberOf,
+  propertyAsNumber,
+  propertyAsString,
   serviceProperties,
-  textOf,
   unitProperties,
 } from './unit-properties.ts'
-import { applyProperties, createWatchedUnit, inactiveRuntime, type WatchedUnit } from './watched-unit.ts'
+import { applyProperties, createWatchedUnit, inactiveUnitState, type WatchedUnit } from './watched-unit.ts'
 
 export type UnitReaderOptions = {
   readonly units: Map<string, WatchedUnit>
@@ -69,7 +69,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     await Promise.all(
       before.map(async ({ unit, ...asOf }) => {
         await readOne(unit, {
-          ...(listed.get(unit.name) ?? { ...inactiveRuntime, name: unit.name, loadState: 'not-found' }),
+          ...(listed.get(unit.name) ?? { ...inactiveUnitState, name: unit.name, loadState: 'not-found' }),
           ...asOf,
         })
         unit.heldBy = bus
@@ -118,12 +118,12 @@ export function createUnitReader(options: UnitReaderOptions) {
       unit.signalCount !== listed.signalCount ||
       (properties['ActiveState'] === listed.activeState &&
         properties['SubState'] === listed.subState &&
-        (textOf(normalizeProperty('InvocationID', id)) ?? unit.run.invocationId) === unit.run.invocationId)
+        (propertyAsString(normalizeProperty('InvocationID', id)) ?? unit.run.invocationId) === unit.run.invocationId)
     await (isSame ? readFile(unit, listed) : read(unit, listed))
   }
 
   async function readRun(unit: WatchedUnit): Promise<Record<string, unknown>> {
-    const hasResult = interfaceOfType.has(unitTypeOf(unit.name))
+    const hasResult = dbusInterfaceByUnitType.has(unitTypeOf(unit.name))
     const ofItsType =
       unitTypeOf(unit.name) === 'service' ? ['Result', ...serviceProperties] : hasResult ? ['Result'] : []
     const values = await Promise.all([
@@ -141,20 +141,20 @@ export function createUnitReader(options: UnitReaderOptions) {
       ofUnit(unit, 'FragmentPath'),
       loadState === 'loaded' ? undefined : ofUnit(unit, 'LoadError'),
     ])
-    const [name, text] = itemsOf(loadError)
+    const [name, text] = dbusArrayItems(loadError)
     unit.loadState = loadState
-    unit.loadError = textOf(text) ?? textOf(name)
-    unit.takenBy = loadState === 'masked' ? undefined : await ownerOf(unit.name, textOf(fragment) ?? '')
+    unit.loadError = propertyAsString(text) ?? propertyAsString(name)
+    unit.takenBy = loadState === 'masked' ? undefined : await ownerOf(unit.name, propertyAsString(fragment) ?? '')
   }
 
   /**
    * Picks up a job that was queued before this process started, or completes one that ended while we were disconnected.
    */
   async function findJob(unit: WatchedUnit, found: unknown): Promise<void> {
-    const [id, path] = itemsOf(found)
-    const isThere = numberOf(id) > 0 && typeof path === 'string'
+    const [id, path] = dbusArrayItems(found)
+    const isThere = propertyAsNumber(id) > 0 && typeof path === 'string'
     if (unit.job?.result === 'running' && (!isThere || path !== unit.job.path)) {
-      unit.jobEnd ??= endSeen(unit.job.kind, textOf(unit.properties['ActiveState']) ?? 'inactive')
+      unit.jobEnd ??= endSeen(unit.job.kind, propertyAsString(unit.properties['ActiveState']) ?? 'inactive')
     } else if (isThere && unit.job === undefined) {
       const type = await property(path, 'org.freedesktop.systemd1.Job', 'JobType')
       if (type === 'start' || type === 'stop' || type === 'restart') queued(unit.name, type, path)
@@ -180,7 +180,7 @@ export function createUnitReader(options: UnitReaderOptions) {
 
 /** Infers a job's result from the unit's state, when its `JobRemoved` signal was missed. */
 function endSeen(kind: JobKind, activeState: string): string {
-  const activity = activityOf(activeState)
+  const activity = classifyActiveState(activeState)
   if (kind === 'stop') return hasEnded(activeState) ? 'done' : 'failed'
   return activity === 'failed' ? 'failed' : 'done'
 }

@@ -9,14 +9,14 @@ import type { JobKind } from '@cluster/unit-manager'
 import type { BusConnection, BusSignal } from './bus.ts'
 import { unitOfObjectPath } from './object-path.ts'
 import { managerInterface, propertiesInterface, unrefUnit } from './systemd-bus.ts'
-import { createDetailReader } from './unit-details.ts'
+import { createFailureDetailReader } from './unit-details.ts'
 import { createUnitReader } from './unit-reader.ts'
 import {
   applyPropertiesChanged,
-  conflictingFile,
-  runtimeOf,
-  type WatchedRuntime,
+  conflictingHostUnitFile,
   type WatchedUnit,
+  type WatchedUnitState,
+  watchedUnitState,
 } from './watched-unit.ts'
 
 export type UnitWatch = {
@@ -27,7 +27,7 @@ export type UnitWatch = {
   readonly reread: () => Promise<void>
   /** Resolves when all signals received so far are processed. */
   readonly settled: () => Promise<void>
-  readonly runtimeOf: (name: string) => WatchedRuntime | undefined
+  readonly runtimeOf: (name: string) => WatchedUnitState | undefined
   /** The path of the host's unit file, if a stop of this name would hit the host's unit instead of ours. */
   readonly conflictingFileOf: (name: string) => string | undefined
   /** Records a job that systemd accepted, by its object path. */
@@ -51,7 +51,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
   const units = new Map<string, WatchedUnit>()
   const busy = new Map<WatchedUnit, Promise<void>>()
   const earlyEnds = new Map<string, string>()
-  const readDetails = createDetailReader(connection)
+  const readDetails = createFailureDetailReader(connection)
   const reader = createUnitReader({ units, connection, ownerOf, queued, settle, publish })
 
   function onSignal({ path, interface: from, member, body }: BusSignal): void {
@@ -115,7 +115,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
   }
 
   function publish(unit: WatchedUnit): void {
-    const next = runtimeOf(unit)
+    const next = watchedUnitState(unit)
     if (isDeepStrictEqual(next, unit.published) || units.get(unit.name) !== unit) return
     unit.published = next
     announce(unit.name)
@@ -132,7 +132,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
     runtimeOf: (name) => units.get(name)?.published,
     conflictingFileOf: (name) => {
       const unit = units.get(name)
-      return unit === undefined ? undefined : conflictingFile(unit)
+      return unit === undefined ? undefined : conflictingHostUnitFile(unit)
     },
     queued,
     onSignal,

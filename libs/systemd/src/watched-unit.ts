@@ -1,18 +1,18 @@
 /** The cached state of one unit, and how systemd's signals update it. */
-import { hasEnded, nameTaken, type UnitExit, type UnitJob, type UnitRuntime } from '@cluster/unit-manager'
+import { hasEnded, type UnitExit, type UnitJob, type UnitRuntimeState, unitNameTakenError } from '@cluster/unit-manager'
 import type { BusConnection } from './bus.ts'
 import { unitInterface, variantValue } from './systemd-bus.ts'
 import {
   normalizeProperty,
   type Properties,
-  runtimeOfProperties,
+  propertyAsString,
   serviceProperties,
-  textOf,
   unitProperties,
+  unitRuntimeFromProperties,
 } from './unit-properties.ts'
 
 /** The state of a unit without the hash of its file, which systemd does not know. */
-export type WatchedRuntime = Omit<UnitRuntime, 'hash'>
+export type WatchedUnitState = Omit<UnitRuntimeState, 'hash'>
 
 type Job = UnitJob & { readonly path: string; readonly why?: string | undefined }
 
@@ -46,10 +46,10 @@ export type WatchedUnit = {
   /** systemd rejected the `Ref` call. */
   isRefused: boolean
   isPulling: boolean
-  published: WatchedRuntime
+  published: WatchedUnitState
 }
 
-export const inactiveRuntime: WatchedRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
+export const inactiveUnitState: WatchedUnitState = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
 
 const trackedProperties: ReadonlySet<string> = new Set([
   'ActiveState',
@@ -70,7 +70,7 @@ export const createWatchedUnit = (name: string): WatchedUnit => ({
   isDirty: false,
   isRefused: false,
   isPulling: false,
-  published: inactiveRuntime,
+  published: inactiveUnitState,
 })
 
 /** Applies the body of a `PropertiesChanged` signal. Returns whether a tracked property has changed. */
@@ -87,22 +87,22 @@ export function applyPropertiesChanged(unit: WatchedUnit, [about, changes]: read
 
 export function applyProperties(unit: WatchedUnit, changed: Properties): void {
   Object.assign(unit.properties, changed)
-  const invocationId = textOf(unit.properties['InvocationID'])
+  const invocationId = propertyAsString(unit.properties['InvocationID'])
   if (invocationId === undefined || invocationId === unit.run.invocationId) return
   unit.run = { invocationId, from: unit.takenBy }
 }
 
 /** The path of the host's unit file, if a stop would hit the host's unit instead of ours. */
-export const conflictingFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
-  hasEnded(textOf(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
+export const conflictingHostUnitFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
+  hasEnded(propertyAsString(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
 
-export function runtimeOf(unit: WatchedUnit): WatchedRuntime {
+export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
   const { name, loadState, loadError, takenBy, run, unmet, job } = unit
   const owner = takenBy ?? run.from
-  const isHostUnit = conflictingFile(unit) !== undefined
-  const problem = owner !== undefined ? nameTaken(name, owner).message : (loadError ?? job?.why)
+  const isHostUnit = conflictingHostUnitFile(unit) !== undefined
+  const problem = owner !== undefined ? unitNameTakenError(name, owner).message : (loadError ?? job?.why)
   return {
-    ...(isHostUnit ? inactiveRuntime : runtimeOfProperties(name, unit.properties, run.failedCommand)),
+    ...(isHostUnit ? inactiveUnitState : unitRuntimeFromProperties(name, unit.properties, run.failedCommand)),
     ...(unit.isPulling && !isHostUnit && { subState: 'pulling' }),
     loadState: owner === undefined ? loadState : 'error',
     ...(problem !== undefined && { problem }),

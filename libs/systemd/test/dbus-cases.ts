@@ -9,8 +9,14 @@ import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { isClusterError, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { diagnosedUnits, isRunning, until } from '@cluster/testing/contracts/unit-manager'
-import type { JournalEntry, LoadableUnit, UnitManager, UnitReason, UnitRuntime } from '@cluster/unit-manager'
+import { failingUnitFixtures, isRunning, waitForUnitState } from '@cluster/testing/contracts/unit-manager'
+import type {
+  JournalEntry,
+  LoadableUnit,
+  UnitFailureReason,
+  UnitManager,
+  UnitRuntimeState,
+} from '@cluster/unit-manager'
 import { diagnose, loadableUnit } from '@cluster/unit-manager'
 import { connectBus } from '../src/bus.ts'
 import { type DbusUnitManagerOptions, openDbusUnitManager } from '../src/dbus-unit-manager.ts'
@@ -144,7 +150,7 @@ export const dbusCases: readonly DbusCase[] = [
       )
       await units.reload()
       await units.start('contract-slow.service')
-      await until(units, 'contract-slow.service', 'running', isRunning)
+      await waitForUnitState(units, 'contract-slow.service', 'running', isRunning)
       await units.unload('contract-slow.service')
       strictEqual(await exists(proof), true)
     },
@@ -162,7 +168,7 @@ export const dbusCases: readonly DbusCase[] = [
       await writeFile(hold, '')
       await hasty.reload()
       await hasty.start('contract-late.service')
-      await until(hasty, 'contract-late.service', 'running', isRunning)
+      await waitForUnitState(hasty, 'contract-late.service', 'running', isRunning)
       await rejects(hasty.unload('contract-late.service'), hasCode('systemd/timeout'))
       strictEqual((await hasty.list()).has('contract-late.service'), true)
       await rm(hold)
@@ -181,7 +187,7 @@ export const dbusCases: readonly DbusCase[] = [
         await units.load('contract-cut.service', sleeper)
         await units.reload()
         await units.start('contract-cut.service')
-        await until(units, 'contract-cut.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-cut.service', 'running', isRunning)
         const before = await mainPidOf(units, 'contract-cut.service')
         await bus.cut()
         // `list` answers from its cache until the disconnect is noticed, a few milliseconds later.
@@ -204,7 +210,7 @@ export const dbusCases: readonly DbusCase[] = [
       await units.reload()
       await units.start('contract-reexec.service')
       // Wait for the job to end, so that the next change comes from the reconnect.
-      await until(
+      await waitForUnitState(
         units,
         'contract-reexec.service',
         'up',
@@ -225,11 +231,16 @@ export const dbusCases: readonly DbusCase[] = [
       await units.load('contract-dies.service', sleeper)
       await units.reload()
       await units.start('contract-dies.service')
-      await until(units, 'contract-dies.service', 'running', isRunning)
+      await waitForUnitState(units, 'contract-dies.service', 'running', isRunning)
       const pid = await mainPidOf(units, 'contract-dies.service')
       ok(pid !== undefined)
       process.kill(pid, 'SIGKILL')
-      const seen = await until(units, 'contract-dies.service', 'failed', ({ activeState }) => activeState === 'failed')
+      const seen = await waitForUnitState(
+        units,
+        'contract-dies.service',
+        'failed',
+        ({ activeState }) => activeState === 'failed',
+      )
       deepStrictEqual([seen.result, seen.exit], ['signal', { kind: 'killed', signal: 9 }])
       await units.unload('contract-dies.service')
     },
@@ -251,7 +262,7 @@ export const dbusCases: readonly DbusCase[] = [
       for (const [name, file] of files) await units.load(name, file)
       await units.reload()
       await units.start('contract-run.service')
-      await until(units, 'contract-run.service', 'running', isRunning)
+      await waitForUnitState(units, 'contract-run.service', 'running', isRunning)
       const heard: string[] = []
       const bus = await connectBus({
         address: `unix:path=${systemBus}`,
@@ -328,13 +339,13 @@ export const dbusCases: readonly DbusCase[] = [
       await units.load(name, loadableUnit(`[Service]\nSlice=${slice}\nExecStart=/bin/sleep infinity\n`))
       await units.reload()
       await units.start(name)
-      const before = await until(units, name, 'running', isRunning)
+      const before = await waitForUnitState(units, name, 'running', isRunning)
       await units.load(slice, loadableUnit('[Slice]\nMemoryMax=50M\n'))
       await units.reload()
       strictEqual(await systemctl('show', '--value', '--property=MemoryMax', slice), '52428800')
       await units.unload(slice)
       await units.reload()
-      strictEqual((await until(units, name, 'running', isRunning)).invocationId, before.invocationId)
+      strictEqual((await waitForUnitState(units, name, 'running', isRunning)).invocationId, before.invocationId)
       await rejects(units.load('system.slice', loadableUnit('[Slice]\nMemoryMax=50M\n')), isTaken(/system\.slice/))
       await units.unload(name)
     },
@@ -349,9 +360,9 @@ export const dbusCases: readonly DbusCase[] = [
       await units.load('contract-masked.service', sleeper)
       await units.reload()
       await units.start('contract-masked.service')
-      await until(units, 'contract-masked.service', 'running', isRunning)
+      await waitForUnitState(units, 'contract-masked.service', 'running', isRunning)
       await run('systemctl', ['mask', 'contract-masked.service'])
-      await until(units, 'contract-masked.service', 'masked', ({ loadState }) => loadState === 'masked')
+      await waitForUnitState(units, 'contract-masked.service', 'masked', ({ loadState }) => loadState === 'masked')
       await rejects(units.restart('contract-masked.service'), /Unit contract-masked\.service is masked\./)
       await run('systemctl', ['unmask', 'contract-masked.service'])
       await units.unload('contract-masked.service')
@@ -365,15 +376,15 @@ export const dbusCases: readonly DbusCase[] = [
       await units.load(name, sleeper)
       await units.reload()
       await units.start(name)
-      const ours = await until(units, name, 'running', isRunning)
+      const ours = await waitForUnitState(units, name, 'running', isRunning)
       await writeFile(path, '[Service]\nExecStart=/bin/sleep 4242\n')
       try {
         await run('systemctl', ['daemon-reload'])
-        const seen = await until(units, name, 'taken', ({ takenBy }) => takenBy === path)
+        const seen = await waitForUnitState(units, name, 'taken', ({ takenBy }) => takenBy === path)
         // The process that we started keeps running and is still reported as ours.
         deepStrictEqual([seen.loadState, seen.mainPid, seen.invocationId], ['error', ours.mainPid, ours.invocationId])
         await run('systemctl', ['restart', name])
-        await until(units, name, 'out of our hands', ({ activeState }) => activeState === 'inactive')
+        await waitForUnitState(units, name, 'out of our hands', ({ activeState }) => activeState === 'inactive')
         for (const verb of ['start', 'restart'] as const) await rejects(units[verb](name), isTaken(/\/etc\//))
         await units.stop(name)
         await units.unload(name)
@@ -419,8 +430,8 @@ export const dbusCases: readonly DbusCase[] = [
       )
       await units.reload()
       for (const name of [mount, stubborn]) await units.start(name)
-      await until(units, mount, 'mounted', ({ subState }) => subState === 'mounted')
-      await until(units, stubborn, 'running', isRunning)
+      await waitForUnitState(units, mount, 'mounted', ({ subState }) => subState === 'mounted')
+      await waitForUnitState(units, stubborn, 'running', isRunning)
       const user = spawn('/bin/sleep', ['infinity'], { cwd: '/srv/contractbusy' })
       try {
         await rejects(units.unload(mount), hasCode('systemd/refused'))
@@ -444,22 +455,22 @@ export const dbusCases: readonly DbusCase[] = [
     name: 'D-Bus: units that cannot come up are told apart, with the line that is to blame',
     run: async (unitsDirectory) => {
       await using units = await openManager({ unitsDirectory })
-      for (const { name, text } of diagnosedUnits) await units.load(name, loadableUnit(text))
+      for (const { name, text } of failingUnitFixtures) await units.load(name, loadableUnit(text))
       await units.reload()
-      for (const { name } of diagnosedUnits) await units.start(name).catch(hasCode('systemd/refused'))
-      for (const { name, text, kind, line = '' } of diagnosedUnits) {
-        const why = (seen: UnitRuntime): UnitReason | undefined => diagnose(name, text, seen)
-        const seen = await until(units, name, `known as ${kind}`, (runtime) => why(runtime)?.kind === kind)
+      for (const { name } of failingUnitFixtures) await units.start(name).catch(hasCode('systemd/refused'))
+      for (const { name, text, kind, line = '' } of failingUnitFixtures) {
+        const why = (seen: UnitRuntimeState): UnitFailureReason | undefined => diagnose(name, text, seen)
+        const seen = await waitForUnitState(units, name, `known as ${kind}`, (runtime) => why(runtime)?.kind === kind)
         ok(why(seen)?.line?.includes(line) ?? line === '', `${name}: ${JSON.stringify(why(seen))}`)
       }
       // An explicit start works even after the unit has hit its start limit.
       const again = 'contract-why-again.service'
       const before = (await units.list()).get(again)
       await units.start(again)
-      await until(units, again, 'tried again', (runtime) => runtime.invocationId !== before?.invocationId)
+      await waitForUnitState(units, again, 'tried again', (runtime) => runtime.invocationId !== before?.invocationId)
       const { invocationId = '' } = (await units.list()).get('contract-why-status.service') ?? {}
       deepStrictEqual(await units.lastLines('contract-why-status.service', invocationId), ['no licence'])
-      for (const { name } of diagnosedUnits) await units.unload(name)
+      for (const { name } of failingUnitFixtures) await units.unload(name)
     },
   },
   {

@@ -1,5 +1,5 @@
 import { openDbusUnitManager } from '@cluster/systemd'
-import { isUp, loadableUnit } from '@cluster/unit-manager'
+import { isActiveOrActivating, loadableUnit } from '@cluster/unit-manager'
 
 const units = await openDbusUnitManager()
 const changes = units.changes()
@@ -8,7 +8,7 @@ await units.reload()
 await units.start('hello.service')
 for await (const _names of changes) {
   const hello = (await units.list()).get('hello.service')
-  if (hello === undefined || !isUp(hello)) continue
+  if (hello === undefined || !isActiveOrActivating(hello)) continue
   console.log(`hello.service is ${hello.activeState} (${hello.subState})`)
   break
 }

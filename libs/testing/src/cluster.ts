@@ -1,11 +1,11 @@
 /** A whole cluster in one process: the real engine, agents and API, on a store in memory and in virtual time. */
 import type { FleetConfig } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
 import { createTestMachine, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
-import { advanceUntilSettled, flushTasks, virtualTimeoutMs } from './virtual-time.ts'
+import { advanceUntilSettled, runEventLoopTurns, virtualTimeoutMs } from './virtual-time.ts'
 
 /** A machine of the cluster: its index from 0, its ID, or the machine itself. */
 export type MachineRef = number | string | TestMachine
@@ -71,7 +71,7 @@ export async function createTestCluster({
     const name = typeof ref === 'object' ? ref.id : ref
     throw new RangeError(`the cluster has no machine ${name}; use an ID or an index from 0 to ${machines.length - 1}`)
   }
-  const transport = handlerTransport((request) => {
+  const transport = createInProcessTransport((request) => {
     const running = machines.filter((one) => one.isRunning())
     const serving = running.find((one) => !partitioned.has(one)) ?? running[0]
     if (serving === undefined) throw new Error('no machine of the test cluster is running')
@@ -116,7 +116,7 @@ async function advanceUntilStable(clock: ManualClock, observe: () => string, qui
     if (changedMs - startMs > virtualTimeoutMs) {
       throw new Error('the cluster has not settled after 30 minutes of virtual time; look at the `log` of its machines')
     }
-    await flushTasks(2)
+    await runEventLoopTurns(2)
     await clock.advance(settleStepMs)
     const current = observe()
     if (current !== last) [last, changedMs] = [current, clock.monotonicMs()]

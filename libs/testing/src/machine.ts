@@ -1,12 +1,12 @@
 /** A machine of a test cluster: a fake systemd, a connection to the store, and a fleetd that can be stopped and killed. */
-import type { Fleet, FleetConfig, FleetOptions, RecordStore } from '@cluster/fleet'
+import type { CheckpointStorage, Fleet, FleetConfig, FleetOptions } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
 import { startTestDaemon, type TestDaemon } from './daemon.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
 import type { ManualClock } from './manual-clock.ts'
-import { advanceUntilSettled, flushTasks } from './virtual-time.ts'
+import { advanceUntilSettled, runEventLoopTurns } from './virtual-time.ts'
 
 /** One line of fleetd's log. */
 export type LogLine = { readonly level: keyof Logger; readonly message: string; readonly fields: LogFields }
@@ -96,7 +96,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     async start(overrides) {
       if (daemon !== undefined) throw new Error(`fleetd of machine ${index} is running already`)
       const startedInBoot = boot
-      const records: RecordStore = {
+      const records: CheckpointStorage = {
         read: async () => record,
         write: async (text) => {
           if (boot === startedInBoot) record = text
@@ -115,7 +115,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         log: recordingLogger(log),
       })
       fleet = daemon.fleet
-      await flushTasks(20)
+      await runEventLoopTurns(20)
     },
     stop,
     async stopForRestart() {

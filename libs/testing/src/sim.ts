@@ -8,8 +8,8 @@ export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 // For simulations of other servers.
 
 export { CheckedRaft } from './sim/checked-raft.ts'
-export { Checker, type DurableState } from './sim/checker.ts'
-export type { Faults } from './sim/faults.ts'
+export { type DurableState, RaftInvariantChecker } from './sim/checker.ts'
+export type { FaultRates } from './sim/faults.ts'
 export { provokeReelection } from './sim/reelection.ts'
 export { describeViolation, violated } from './sim/violation.ts'
-export { faultPhaseMs, recoveryMs, World } from './sim/world.ts'
+export { faultPhaseMs, recoveryPhaseMs, SimulationEnvironment } from './sim/world.ts'

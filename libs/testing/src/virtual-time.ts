@@ -7,7 +7,7 @@ const stepMs = 500
 export const virtualTimeoutMs = 30 * 60_000
 
 /** Runs `count` turns of the event loop. fleetd yields to it during long work, which a manual clock cannot see. */
-export async function flushTasks(count: number): Promise<void> {
+export async function runEventLoopTurns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn++) await yieldToEventLoop()
 }
 
@@ -26,7 +26,7 @@ export async function advanceUntilSettled<T>(clock: ManualClock, work: Promise<T
   await clock.advance(0)
   for (let waitedMs = 0; !isSettled; waitedMs += stepMs) {
     if (waitedMs >= virtualTimeoutMs) throw new Error('the promise is still pending after 30 minutes of virtual time')
-    await flushTasks(2)
+    await runEventLoopTurns(2)
     if (!isSettled) await clock.advance(stepMs)
   }
   return work

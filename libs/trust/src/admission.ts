@@ -4,8 +4,15 @@
  */
 
 import { createHash } from 'node:crypto'
-import { type Authority, type Certificate, keyIdOf, PkiError, readRequest, signRequest } from '@cluster/pki'
-import { type Ledger, subjectKeyIdOf } from './ledger.ts'
+import {
+  type Authority,
+  type Certificate,
+  computeKeyIdentifier,
+  PkiError,
+  readRequest,
+  signRequest,
+} from '@cluster/pki'
+import { type CertificateLedger, subjectKeyIdOf } from './ledger.ts'
 import { verifyJoinSecret } from './token.ts'
 
 /** A machine's request to join. */
@@ -22,13 +29,17 @@ export type AdmissionRequest = {
 }
 
 /** Checks a joining machine's token and CSR, and issues its certificate. @throws `pki/not-allowed`, `pki/malformed` */
-export async function admitMachine(signer: Authority, ledger: Ledger, input: AdmissionRequest): Promise<Certificate> {
+export async function admitMachine(
+  signer: Authority,
+  ledger: CertificateLedger,
+  input: AdmissionRequest,
+): Promise<Certificate> {
   const { secret, machine, names, lifetimeMs, now = new Date() } = input
   const claims = verifyJoinSecret(signer, secret)
   if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
   if (claims.expiresAtMs < now.getTime()) throw refusal('the token has expired', 'make a new one')
   const request = readRequest(input.request)
-  const keyId = keyIdOf(request.publicKey)
+  const keyId = computeKeyIdentifier(request.publicKey)
   const replace = `join by the line of "fleetctl token create --replace ${machine}"`
   if ((await ledger.revokedKeyIds()).has(keyId))
     throw refusal(`the key of machine ${machine} was shut out`, `delete the key there, and ${replace}`)
@@ -43,7 +54,7 @@ export async function admitMachine(signer: Authority, ledger: Ledger, input: Adm
   // A machine that rejoins with its current key may use a token not tied to its ID, or reuse the one with which it
   // joined.
   const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
-  if (!acceptedHistories.some((history) => claims.binding === tokenBinding(machine, history))) {
+  if (!acceptedHistories.some((history) => claims.binding === hashMachineKeyHistory(machine, history))) {
     throw claims.binding === undefined
       ? refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replace)
       : refusal('the token is for another machine, or has been used', 'make a new one')
@@ -57,7 +68,7 @@ export async function admitMachine(signer: Authority, ledger: Ledger, input: Adm
  * Ties a join token to a machine ID: a hash of the ID and all its keys so far. A new key changes it, which ends the
  * token.
  */
-export function tokenBinding(machine: string, keyIds: readonly string[]): string | undefined {
+export function hashMachineKeyHistory(machine: string, keyIds: readonly string[]): string | undefined {
   if (keyIds.length === 0) return undefined
   const text = [machine, ...new Set(keyIds.toSorted())].join()
   return createHash('sha256').update(text).digest('hex').slice(0, 32)

@@ -1,13 +1,13 @@
 /** The reconcile round of the machine that has the CA: it publishes CRLs and the trust bundle, renews certificates, and advances a rotation. */
 
-import { trustKeysOf } from '@cluster/auth'
+import { trustStoreKeyPaths } from '@cluster/auth'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
 import { joinPem, type RevocationList } from '@cluster/pki'
 import type { Clock, Logger } from '@cluster/prelude'
-import type { ClusterAuthority, MachineReport } from './cluster-authority.ts'
+import type { ClusterAuthority, MachineCertificateReport } from './cluster-authority.ts'
 
 /** The store through which certificates, CRLs and the trust bundle are distributed. */
-export type TrustStore = {
+export type TrustDistributionStore = {
   readonly kv: Kv
   /** The key prefix in the store below which certificates, CRLs and the trust bundle are kept. */
   readonly prefix: Key
@@ -15,7 +15,7 @@ export type TrustStore = {
   readonly isPresent: (machine: string, signal: AbortSignal) => Promise<boolean>
 }
 
-export type AuthorityRoundOptions = TrustStore & {
+export type CaReconcilerOptions = TrustDistributionStore & {
   readonly authority: ClusterAuthority
   readonly lifetimeMs: number
   readonly clock: Clock
@@ -34,11 +34,11 @@ const settleMs = 5000
 /**
  * Returns the function that runs one reconcile pass of the CA, given the updates in the store and this machine's CRLs.
  */
-export function createAuthorityRound(options: AuthorityRoundOptions) {
+export function createCaReconciler(options: CaReconcilerOptions) {
   const { authority, kv, prefix, isPresent, lifetimeMs, clock, log, signal } = options
-  const keys = trustKeysOf(prefix)
+  const keys = trustStoreKeyPaths(prefix)
   const now = (): Date => new Date(clock.nowMs())
-  let reports: ReadonlyMap<string, MachineReport> = new Map()
+  let reports: ReadonlyMap<string, MachineCertificateReport> = new Map()
   /** Serial numbers of the renewed certificates that were published since the machines' reports were last read. */
   const sent = new Set<string>()
   let importedAtMs = Number.NEGATIVE_INFINITY

@@ -8,22 +8,22 @@ import {
   isMachineRole,
   type MachineRole,
   type RevocationList,
+  readCertificateRole,
   readCertificates,
   renewCertificate,
-  roleOf,
 } from '@cluster/pki'
-import { type AdmissionRequest, admitMachine, tokenBinding } from './admission.ts'
+import { type AdmissionRequest, admitMachine, hashMachineKeyHistory } from './admission.ts'
 import {
-  advanceGeneration,
-  createGeneration,
+  advanceCaRotation,
+  createCaGeneration,
   generationNumbersIn,
   pendingMachinesFile,
-  readGenerations,
+  readCaGenerations,
 } from './generations.ts'
 import {
-  createLedger,
+  type CertificateLedger,
+  createCertificateLedger,
   ignoreNotFound,
-  type Ledger,
   type MachineCertificate,
   machineIdOf,
   subjectKeyIdOf,
@@ -34,10 +34,13 @@ import { signJoinToken } from './token.ts'
 import { parseOrEmpty } from './trust-bundle.ts'
 
 /** The certificate that a machine reports to be using, and the CAs that it trusts. */
-export type MachineReport = { readonly certificate: Certificate; readonly authorities: readonly Certificate[] }
+export type MachineCertificateReport = {
+  readonly certificate: Certificate
+  readonly authorities: readonly Certificate[]
+}
 
 /** The state of a CA rotation. */
-export type ClusterRotation = {
+export type CaRotationStatus = {
   /** `prepare`: machines add the new CA. `sign`: they get certificates from it. Then the old CA is removed. */
   readonly step: 'prepare' | 'sign'
   /** The machines that have yet to complete this rotation step, as last saved by `recordPendingMachines`. */
@@ -81,15 +84,20 @@ export type ClusterAuthority = {
    *
    * @param reports PEM by machine ID: the machine's certificate, then the CAs that it trusts
    */
-  readonly importReports: (reports: ReadonlyMap<string, string>) => Promise<ReadonlyMap<string, MachineReport>>
+  readonly importReports: (
+    reports: ReadonlyMap<string, string>,
+  ) => Promise<ReadonlyMap<string, MachineCertificateReport>>
   /** Creates the next CA, unless a rotation is in progress. */
   readonly beginRotation: () => Promise<void>
   /** Reloads the CAs, and returns the state of the rotation. Undefined if none is in progress. */
-  readonly rotation: () => Promise<ClusterRotation | undefined>
+  readonly rotation: () => Promise<CaRotationStatus | undefined>
   /**
    * Returns the machines that the next CA rotation step would lock out, and saves the list for `rotation()` to report.
    */
-  readonly recordPendingMachines: (reports: ReadonlyMap<string, MachineReport>, now: Date) => Promise<readonly string[]>
+  readonly recordPendingMachines: (
+    reports: ReadonlyMap<string, MachineCertificateReport>,
+    now: Date,
+  ) => Promise<readonly string[]>
   /** Takes the next step of the rotation. Only one process may call this. */
   readonly advanceRotation: () => Promise<void>
   /** The signed list of CAs, for `applyTrustUpdate`. Undefined before the first rotation. */
@@ -99,18 +107,18 @@ export type ClusterAuthority = {
 /** Creates the CA of a new cluster. @throws `pki/exists` */
 export async function initClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
   const [generation = 1] = generationNumbersIn(await storage.root.list())
-  await createGeneration(storage.root, generation)
+  await createCaGeneration(storage.root, generation)
   return await loadClusterAuthority(storage)
 }
 
 /** Loads an existing CA. @throws `pki/not-found`, `pki/unsafe-mode` */
 export async function loadClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
   const { root } = storage
-  let state = await readGenerations(root)
+  let state = await readCaGenerations(root)
   const reload = async (): Promise<void> => {
-    state = await readGenerations(root, state)
+    state = await readCaGenerations(root, state)
   }
-  const ledger = createLedger(storage, () => state.certificates)
+  const ledger = createCertificateLedger(storage, () => state.certificates)
   const readPending = async (): Promise<readonly string[]> =>
     (await root.read(pendingMachinesFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
   let lastAdmission: Promise<unknown> = Promise.resolve()
@@ -121,7 +129,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
     },
     createToken: (url, lifetimeMs, now = new Date(), role = 'agent', binding = undefined) =>
       signJoinToken(state.signer, url, { role, expiresAtMs: now.getTime() + lifetimeMs, binding }),
-    bindingOf: async (machine) => tokenBinding(machine, (await ledger.issuedTo(machine)).map(subjectKeyIdOf)),
+    bindingOf: async (machine) => hashMachineKeyHistory(machine, (await ledger.issuedTo(machine)).map(subjectKeyIdOf)),
     admit(admission) {
       // Admissions run one at a time. Otherwise two keys could both find the same ID free.
       const admitted = lastAdmission.then(() => admitMachine(state.signer, ledger, admission))
@@ -149,7 +157,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
     importReports: (texts) => importReports(texts, ledger, state.signer.certificate),
     async beginRotation() {
       await reload()
-      if (state.next === undefined) await createGeneration(root, state.oldest + 1)
+      if (state.next === undefined) await createCaGeneration(root, state.oldest + 1)
       await reload()
     },
     async rotation() {
@@ -158,7 +166,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
     },
     async recordPendingMachines(reports, now) {
       const { signer, next = signer } = state
-      const isReady = ({ certificate, authorities }: MachineReport): boolean =>
+      const isReady = ({ certificate, authorities }: MachineCertificateReport): boolean =>
         hasIssuerName(certificate, signer.certificate) && authorities.some(({ pem }) => pem === next.certificate.pem)
       const ready = new Set([...reports].flatMap(([machine, report]) => (isReady(report) ? machine : [])))
       const pending = (await ledger.machines()).flatMap(({ machine, certificate }) =>
@@ -168,7 +176,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
       return pending
     },
     async advanceRotation() {
-      await advanceGeneration(root, state)
+      await advanceCaRotation(root, state)
       await reload()
     },
     trustBundle: () => state.trustBundle,
@@ -180,12 +188,16 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
  */
 const reportLengthMax = 8192
 
-async function importReports(texts: ReadonlyMap<string, string>, ledger: Ledger, signer: Certificate) {
+async function importReports(texts: ReadonlyMap<string, string>, ledger: CertificateLedger, signer: Certificate) {
   const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
-  const reports = new Map<string, MachineReport>()
+  const reports = new Map<string, MachineCertificateReport>()
   for (const [machine, text] of texts) {
     const [certificate, ...authorities] = parseOrEmpty(readCertificates, text.slice(0, reportLengthMax))
-    if (certificate === undefined || !isMachineRole(roleOf(certificate)?.role) || machineIdOf(certificate) !== machine)
+    if (
+      certificate === undefined ||
+      !isMachineRole(readCertificateRole(certificate)?.role) ||
+      machineIdOf(certificate) !== machine
+    )
       continue
     if (!serials.has(certificate.serial)) {
       // Accept only certificates of the CA that signs now, so that a stolen old CA key cannot add machines after a

@@ -5,12 +5,12 @@
  */
 export {
   createClusterAuthority,
-  createMachineRequest,
-  isOfAnotherCluster,
-  type MachineFiles,
-  machineFilesIn,
-  machineStorageOf,
+  createFileCredentialStorage,
+  createMachineCsr,
+  isTokenForOtherCluster,
   openClusterAuthority,
   openTrustManager,
+  resolveTrustDirectoryPaths,
+  type TrustDirectoryPaths,
   writeMachineCredentials,
 } from './trust-directory.ts'

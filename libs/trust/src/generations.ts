@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import {
   type Authority,
-  authorityOf,
+  authorityFromCertificate,
   type Certificate,
   createAuthority,
   createKey,
@@ -10,7 +10,7 @@ import {
   readKey,
   renderKey,
 } from '@cluster/pki'
-import type { Directory } from './storage.ts'
+import type { StorageDirectory } from './storage.ts'
 import { signTrustBundle } from './trust-bundle.ts'
 
 export type CaGenerations = {
@@ -28,12 +28,12 @@ export type CaGenerations = {
 }
 
 /** Reads the current CA and, during a rotation, the other one. @throws `pki/not-found`, `pki/unsafe-mode` */
-export async function readGenerations(root: Directory, cached?: CaGenerations): Promise<CaGenerations> {
+export async function readCaGenerations(root: StorageDirectory, cached?: CaGenerations): Promise<CaGenerations> {
   const names = (await root.list()).filter((name) => /\.(crt|signs)$/.test(name))
   const stamp = names.join()
   if (cached?.stamp === stamp) return cached
   const read = async (name: string): Promise<Authority> =>
-    authorityOf(
+    authorityFromCertificate(
       readCertificate(await root.read(`${name}.crt`)),
       await readKey(await root.read(`${name}.key`, 'secret')),
     )
@@ -48,7 +48,7 @@ export async function readGenerations(root: Directory, cached?: CaGenerations): 
 }
 
 /** Creates the key and certificate of the CA with this generation number. @throws `pki/exists` */
-export async function createGeneration(root: Directory, generation: number): Promise<void> {
+export async function createCaGeneration(root: StorageDirectory, generation: number): Promise<void> {
   const name = fileNameOf(generation)
   // The key is written first, because the CA exists as soon as its certificate does. A key left by a crash is reused.
   if (!(await root.list()).includes(`${name}.key`))
@@ -59,7 +59,10 @@ export async function createGeneration(root: Directory, generation: number): Pro
 }
 
 /** The next step of a rotation: the new CA becomes the signer, or, if it is already, the old CA is removed. */
-export async function advanceGeneration(root: Directory, { oldest, signer, next }: CaGenerations): Promise<void> {
+export async function advanceCaRotation(
+  root: StorageDirectory,
+  { oldest, signer, next }: CaGenerations,
+): Promise<void> {
   if (next === undefined) return
   if (signer !== next) return await root.create(`${fileNameOf(oldest + 1)}.signs`, '')
   const old = fileNameOf(oldest)

@@ -7,11 +7,11 @@
 // The CA.
 export type { AdmissionRequest } from './admission.ts'
 export {
+  type CaRotationStatus,
   type ClusterAuthority,
-  type ClusterRotation,
   initClusterAuthority,
   loadClusterAuthority,
-  type MachineReport,
+  type MachineCertificateReport,
 } from './cluster-authority.ts'
 export type { MachineCertificate } from './ledger.ts'
 export { waitForRevocation } from './revocation.ts'
@@ -26,18 +26,18 @@ export { type JoinToken, readJoinToken } from './token.ts'
 
 // What fleetd runs on each machine: certificate renewal and the authorization of agents.
 
-export { type AgentGateOptions, createAgentGate } from './agent-gate.ts'
-export type { TrustStore } from './authority-round.ts'
+export { type AgentAuthorizerOptions, createAgentAuthorizer } from './agent-gate.ts'
+export type { TrustDistributionStore } from './authority-round.ts'
 export {
   type CertificateExpiry,
   type CertificateExpiryOptions,
   listCertificateExpiries,
 } from './machine-certificates.ts'
-export { applyTrustUpdate, type MachineTrust, type TrustUpdate } from './machine-trust.ts'
+export { applyTrustUpdate, type ParsedMachineCredentials, type TrustUpdate } from './machine-trust.ts'
 export { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
 // Ports and errors.
 
 export type { TrustAuditEntry } from './audit.ts'
 export { TrustError, type TrustErrorCode } from './errors.ts'
-export type { AuthorityStorage, Directory, MachineCredentials, MachineStorage } from './storage.ts'
+export type { AuthorityStorage, MachineCredentialStorage, MachineCredentials, StorageDirectory } from './storage.ts'

@@ -6,12 +6,12 @@ import * as v from 'valibot'
 import type { TrustAuditEntry } from './audit.ts'
 import type { ClusterAuthority } from './cluster-authority.ts'
 import { type JoinResponse, joinPath, joinRequestSchema } from './join-protocol.ts'
-import type { MachineStorage } from './storage.ts'
+import type { MachineCredentialStorage } from './storage.ts'
 
 export type JoinHandlerOptions = {
   readonly authority: ClusterAuthority
   /** The credentials of this machine. New machines get its CAs and CRLs. */
-  readonly storage: Pick<MachineStorage, 'read'>
+  readonly storage: Pick<MachineCredentialStorage, 'read'>
   /** The client URLs of the store. */
   readonly store: readonly [string, ...string[]]
   /** The lifetime of new certificates. */

@@ -1,7 +1,7 @@
 /** The CA's record of the certificates that it has issued and the keys that it has revoked. */
-import { type Certificate, keyIdOf, readCertificate, roleOf } from '@cluster/pki'
+import { type Certificate, computeKeyIdentifier, readCertificate, readCertificateRole } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
-import { oldestFirst } from './machine-trust.ts'
+import { compareByCaAgeThenExpiry } from './machine-trust.ts'
 import type { AuthorityStorage } from './storage.ts'
 
 /** The latest certificate of a machine that is not revoked. */
@@ -12,12 +12,12 @@ export type MachineCertificate = {
   readonly isRenewal: boolean
 }
 
-export type Ledger = ReturnType<typeof createLedger>
+export type CertificateLedger = ReturnType<typeof createCertificateLedger>
 
 /**
  * Creates the record of issued certificates and revoked keys. @param authorities returns the current CAs, oldest first
  */
-export function createLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
+export function createCertificateLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
   /** By file name. Certificates are immutable, so each file is parsed once. */
   const cache = new Map<string, Certificate>()
   const issued = async (): Promise<readonly Certificate[]> => {
@@ -26,7 +26,7 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
       const text = await storage.issued.read(name).catch(ignoreNotFound)
       if (text !== undefined) cache.set(name, readCertificate(text))
     }
-    return names.flatMap((name) => cache.get(name) ?? []).sort(oldestFirst(authorities()))
+    return names.flatMap((name) => cache.get(name) ?? []).sort(compareByCaAgeThenExpiry(authorities()))
   }
   const revokedKeyIds = async (): Promise<ReadonlySet<string>> =>
     new Set((await storage.revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
@@ -69,13 +69,13 @@ export function createLedger(storage: AuthorityStorage, authorities: () => reado
 }
 
 /** The machine ID in a certificate's role, or an empty string. */
-export const machineIdOf = (certificate: Certificate): string => roleOf(certificate)?.holder ?? ''
+export const machineIdOf = (certificate: Certificate): string => readCertificateRole(certificate)?.holder ?? ''
 
 const keyIds = new WeakMap<Certificate, string>()
 
 /** The ID of a certificate's key. Cached, because the CA compares the keys of all machines every second. */
 export function subjectKeyIdOf(certificate: Certificate): string {
-  const keyId = keyIds.get(certificate) ?? keyIdOf(certificate.publicKey)
+  const keyId = keyIds.get(certificate) ?? computeKeyIdentifier(certificate.publicKey)
   keyIds.set(certificate, keyId)
   return keyId
 }

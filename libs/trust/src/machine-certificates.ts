@@ -1,20 +1,20 @@
 /** The expiry dates of all machines' certificates, for status displays. */
 
-import { trustKeysOf } from '@cluster/auth'
+import { trustStoreKeyPaths } from '@cluster/auth'
 import { type Certificate, hasIssuerName, readCertificates } from '@cluster/pki'
 import type { Clock } from '@cluster/prelude'
-import type { TrustStore } from './authority-round.ts'
-import { readMachineTrust } from './machine-trust.ts'
-import type { MachineStorage } from './storage.ts'
+import type { TrustDistributionStore } from './authority-round.ts'
+import { readMachineCredentials } from './machine-trust.ts'
+import type { MachineCredentialStorage } from './storage.ts'
 import { parseOrEmpty } from './trust-bundle.ts'
 
 /** When a machine's certificate expires (ISO 8601), and whether it should have been renewed by now. */
 export type CertificateExpiry = { readonly machineId: string; readonly notAfter: string; readonly isOverdue: boolean }
 
-export type CertificateExpiryOptions = Pick<TrustStore, 'kv' | 'prefix'> & {
+export type CertificateExpiryOptions = Pick<TrustDistributionStore, 'kv' | 'prefix'> & {
   /** The ID and the credentials of this machine. */
   readonly machine: string
-  readonly storage: MachineStorage
+  readonly storage: MachineCredentialStorage
   /** The lifetime of new certificates. */
   readonly lifetimeMs: number
   readonly clock: Clock
@@ -25,9 +25,9 @@ export async function listCertificateExpiries(
   { kv, prefix, machine, storage, lifetimeMs, clock }: CertificateExpiryOptions,
   signal: AbortSignal,
 ): Promise<readonly CertificateExpiry[]> {
-  const { reports } = trustKeysOf(prefix)
+  const { reports } = trustStoreKeyPaths(prefix)
   const { entries } = await kv.range(reports, signal)
-  const { certificate: own, authorities, revocationLists } = await readMachineTrust(storage)
+  const { certificate: own, authorities, revocationLists } = await readMachineCredentials(storage)
   const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), value]))
   texts.set(machine, own.pem)
   // The issuer is checked too, because a CA's CRL is dropped together with the CA.

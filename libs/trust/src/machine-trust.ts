@@ -10,15 +10,15 @@ import {
   isIssuedBy,
   type RevocationList,
   readCertificate,
+  readCertificateRole,
   readCertificates,
   readRevocationLists,
-  roleOf,
 } from '@cluster/pki'
-import type { MachineStorage } from './storage.ts'
+import type { MachineCredentialStorage } from './storage.ts'
 import { parseOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
 /** The parsed credentials of a machine. */
-export type MachineTrust = {
+export type ParsedMachineCredentials = {
   readonly certificate: Certificate
   /** One CA; during a rotation, the old one and then the new one. */
   readonly authorities: readonly Certificate[]
@@ -34,14 +34,18 @@ export type TrustUpdate = {
 }
 
 /** Reads and parses the machine's certificate, trusted CAs and CRLs. @throws `pki/malformed` */
-export const readMachineTrust = async (storage: MachineStorage): Promise<MachineTrust> => ({
+export const readMachineCredentials = async (storage: MachineCredentialStorage): Promise<ParsedMachineCredentials> => ({
   certificate: readCertificate(await storage.read('certificate')),
   authorities: readCertificates(await storage.read('authorities')),
   revocationLists: readRevocationLists(await storage.read('revoked')),
 })
 
 /** The machine's credentials after an update. No update can roll them back, or make the machine distrust its own certificate. */
-export function applyTrustUpdate(held: MachineTrust, update: TrustUpdate, now: Date): MachineTrust {
+export function applyTrustUpdate(
+  held: ParsedMachineCredentials,
+  update: TrustUpdate,
+  now: Date,
+): ParsedMachineCredentials {
   const lists = [...held.revocationLists, ...parseOrEmpty(readRevocationLists, update.revocationLists)]
   const newestListOf = (authority: Certificate): readonly RevocationList[] =>
     lists
@@ -57,14 +61,20 @@ export function applyTrustUpdate(held: MachineTrust, update: TrustUpdate, now: D
   return { certificate, authorities, revocationLists: authorities.flatMap(newestListOf) }
 }
 
-const isRenewalFor = ({ certificate, authorities }: MachineTrust, offered: Certificate, now: Date): boolean =>
+const isRenewalFor = (
+  { certificate, authorities }: ParsedMachineCredentials,
+  offered: Certificate,
+  now: Date,
+): boolean =>
   offered.publicKey.equals(certificate.publicKey) &&
-  roleOf(offered)?.holder === roleOf(certificate)?.holder &&
-  oldestFirst(authorities)(certificate, offered) < 0 &&
+  readCertificateRole(offered)?.holder === readCertificateRole(certificate)?.holder &&
+  compareByCaAgeThenExpiry(authorities)(certificate, offered) < 0 &&
   check(offered, { authorities, purpose: 'client', now }).every(({ severity }) => severity !== 'error')
 
 /** Orders certificates by the age of their CA, then by expiry. */
-export function oldestFirst(authorities: readonly Certificate[]): (one: Certificate, other: Certificate) => number {
+export function compareByCaAgeThenExpiry(
+  authorities: readonly Certificate[],
+): (one: Certificate, other: Certificate) => number {
   const rankOf = (one: Certificate): number => authorities.findIndex((authority) => hasIssuerName(one, authority))
   return (one, other) => rankOf(one) - rankOf(other) || +one.notAfter - +other.notAfter
 }

@@ -8,13 +8,13 @@ import {
   type RevocationList,
   readRevocationLists,
 } from '@cluster/pki'
-import { type Ledger, subjectKeyIdOf } from './ledger.ts'
+import { type CertificateLedger, subjectKeyIdOf } from './ledger.ts'
 import type { RotationOptions } from './rotation.ts'
 
 /** One CRL per CA. See `ClusterAuthority.revocationLists`. */
 export async function buildRevocationLists(
   authorities: readonly Authority[],
-  ledger: Ledger,
+  ledger: CertificateLedger,
   published: readonly RevocationList[],
   now: Date,
 ): Promise<readonly RevocationList[]> {

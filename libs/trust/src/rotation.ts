@@ -1,12 +1,12 @@
 /** The operator's side of a CA rotation. The trust manager on the CA's machine takes the steps. */
 import type { Clock } from '@cluster/prelude'
-import type { ClusterAuthority, ClusterRotation } from './cluster-authority.ts'
+import type { CaRotationStatus, ClusterAuthority } from './cluster-authority.ts'
 import type { MachineCertificate } from './ledger.ts'
-import type { MachineStorage } from './storage.ts'
+import type { MachineCredentialStorage } from './storage.ts'
 
 /** The progress of `rotateClusterAuthority`. The last event is `finished` or `unfinished`. */
 export type RotationEvent =
-  | { readonly kind: 'step'; readonly step: ClusterRotation['step'] }
+  | { readonly kind: 'step'; readonly step: CaRotationStatus['step'] }
   /** `machines` have valid certificates from the new CA. */
   | { readonly kind: 'finished'; readonly machines: readonly MachineCertificate[] }
   /** The wait timed out or was aborted. The rotation continues when the `pending` machines have caught up or are revoked. */
@@ -14,7 +14,7 @@ export type RotationEvent =
 
 export type RotationOptions = {
   /** The credentials of the machine that has the CA. */
-  readonly storage: Pick<MachineStorage, 'read'>
+  readonly storage: Pick<MachineCredentialStorage, 'read'>
   readonly timeoutMs: number
   readonly clock: Clock
   readonly signal: AbortSignal
@@ -29,7 +29,7 @@ export async function* rotateClusterAuthority(
 ): AsyncGenerator<RotationEvent> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await authority.beginRotation()
-  let lastStep: ClusterRotation['step'] | undefined
+  let lastStep: CaRotationStatus['step'] | undefined
   for (;;) {
     const rotation = await authority.rotation()
     if (rotation === undefined && (await storage.read('authorities')) === authority.certificate.pem) break

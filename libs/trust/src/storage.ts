@@ -1,7 +1,7 @@
 /** The ports through which this library reads and writes keys and certificates. `files.ts` implements them on disk. */
 
 /** A flat directory. `create` throws `pki/exists`, and `read` throws `pki/not-found`. A `secret` is readable only by its owner. */
-export type Directory = {
+export type StorageDirectory = {
   readonly list: () => Promise<readonly string[]>
   readonly read: (name: string, privacy?: 'secret') => Promise<string>
   readonly create: (name: string, text: string, privacy?: 'secret') => Promise<void>
@@ -15,11 +15,11 @@ export type AuthorityStorage = {
    * `ca.crt` and `ca.key` are the first CA. Each rotation adds the next (`ca-2.crt`, `ca-2.key`) and removes the previous one.
    * `ca-2.signs` marks that the next CA issues the certificates. `awaited` lists the machines that a rotation waits for.
    */
-  readonly root: Directory
+  readonly root: StorageDirectory
   /** `SERIAL.crt` for each machine certificate. */
-  readonly issued: Directory
+  readonly issued: StorageDirectory
   /** `KEYID.crt` for each revoked key. */
-  readonly revoked: Directory
+  readonly revoked: StorageDirectory
 }
 
 /** The public credentials of a machine as PEM text. */
@@ -33,7 +33,7 @@ export type MachineCredentials = {
 }
 
 /** Stores the credentials of one machine. Each write must be atomic, because listeners reload them at any time. */
-export type MachineStorage = {
+export type MachineCredentialStorage = {
   readonly read: (part: keyof MachineCredentials) => Promise<string>
   readonly write: (part: keyof MachineCredentials, pem: string) => Promise<void>
 }

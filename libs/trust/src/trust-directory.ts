@@ -4,17 +4,25 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
-import { createKey, createRequest, readCertificate, readCertificates, readKey, renderKey, roleOf } from '@cluster/pki'
+import {
+  createKey,
+  createRequest,
+  readCertificate,
+  readCertificateRole,
+  readCertificates,
+  readKey,
+  renderKey,
+} from '@cluster/pki'
 import { DepotFiles } from '@cluster/pki/files'
 import { type ClusterAuthority, initClusterAuthority, loadClusterAuthority } from './cluster-authority.ts'
 import { TrustError } from './errors.ts'
-import { readMachineTrust } from './machine-trust.ts'
-import type { AuthorityStorage, MachineCredentials, MachineStorage } from './storage.ts'
+import { readMachineCredentials } from './machine-trust.ts'
+import type { AuthorityStorage, MachineCredentialStorage, MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
 /** The paths in a trust directory. */
-export type MachineFiles = {
+export type TrustDirectoryPaths = {
   readonly certFile: string
   readonly keyFile: string
   readonly caFile: string
@@ -24,7 +32,7 @@ export type MachineFiles = {
 }
 
 /** The paths in the trust directory `directory`. */
-export const machineFilesIn = (directory: string): MachineFiles => ({
+export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPaths => ({
   certFile: join(directory, 'machine.crt'),
   keyFile: join(directory, 'machine.key'),
   caFile: join(directory, 'ca.crt'),
@@ -32,8 +40,12 @@ export const machineFilesIn = (directory: string): MachineFiles => ({
   authority: join(directory, 'authority'),
 })
 
-/** The `MachineStorage` that is backed by these files. */
-export function machineStorageOf({ certFile, caFile, crlFile }: MachineFiles): MachineStorage {
+/** The `MachineCredentialStorage` that is backed by these files. */
+export function createFileCredentialStorage({
+  certFile,
+  caFile,
+  crlFile,
+}: TrustDirectoryPaths): MachineCredentialStorage {
   const paths = { certificate: certFile, authorities: caFile, revoked: crlFile }
   return {
     read: (part) => readFile(paths[part], 'utf8'),
@@ -56,7 +68,7 @@ export const openClusterAuthority = (directory: string): Promise<ClusterAuthorit
   loadClusterAuthority(authorityStorageIn(directory))
 
 /** Returns the machine's private key and a certificate request for it, both in PEM. The key is created if it does not exist. */
-export async function createMachineRequest(machine: string, { keyFile }: MachineFiles) {
+export async function createMachineCsr(machine: string, { keyFile }: TrustDirectoryPaths) {
   ensureDirectory(dirname(keyFile), 0o700)
   if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
   const keyText = await readFile(keyFile, 'utf8')
@@ -65,9 +77,12 @@ export async function createMachineRequest(machine: string, { keyFile }: Machine
 }
 
 /** Stores the credentials that a machine received when it joined. */
-export async function writeMachineCredentials(files: MachineFiles, credentials: MachineCredentials): Promise<void> {
+export async function writeMachineCredentials(
+  files: TrustDirectoryPaths,
+  credentials: MachineCredentials,
+): Promise<void> {
   const { certificate, authorities, revoked } = credentials
-  const storage = machineStorageOf(files)
+  const storage = createFileCredentialStorage(files)
   await storage.write('authorities', authorities)
   await storage.write('revoked', revoked)
   // The CAs are appended, because joining machines compare their fingerprints with the token.
@@ -78,8 +93,8 @@ export async function writeMachineCredentials(files: MachineFiles, credentials: 
  * Whether a token belongs to a different cluster than this machine. A rotation waits for every machine with a valid certificate,
  * so an unknown CA can be the cluster's new one only if this machine's certificate has expired.
  */
-export async function isOfAnotherCluster(
-  { keyFile, certFile, caFile, authority }: MachineFiles,
+export async function isTokenForOtherCluster(
+  { keyFile, certFile, caFile, authority }: TrustDirectoryPaths,
   { fingerprint }: JoinToken,
   nowMs: number,
 ): Promise<boolean> {
@@ -97,15 +112,15 @@ export async function openTrustManager(
   directory: string,
   options: Omit<TrustManagerOptions, 'storage' | 'authority'>,
 ): Promise<TrustManager> {
-  const files = machineFilesIn(directory)
+  const files = resolveTrustDirectoryPaths(directory)
   if (!existsSync(files.certFile)) {
     throw new TrustError('trust/not-joined', `trust_dir: there is no ${files.certFile}`, {
       hint: 'run "fleetctl cluster init" on the first machine of a cluster, and "fleetctl cluster join" on the others',
     })
   }
-  const storage = machineStorageOf(files)
-  const { certificate, authorities } = await readMachineTrust(storage)
-  const holder = roleOf(certificate)?.holder
+  const storage = createFileCredentialStorage(files)
+  const { certificate, authorities } = await readMachineCredentials(storage)
+  const holder = readCertificateRole(certificate)?.holder
   if (holder !== options.machine) {
     const message = `${files.certFile} is for machine ${holder}, and this is ${options.machine}`
     const hint = 'was the disk copied? Delete trust_dir, and join the cluster again'

@@ -3,14 +3,19 @@
  * are public, and the machine accepts only what the CA has signed. On the machine that has the CA, this loop also publishes them.
  */
 
-import { trustKeysOf } from '@cluster/auth'
+import { trustStoreKeyPaths } from '@cluster/auth'
 import { follow, type Key, type KvEntry } from '@cluster/kv'
 import { isIssuedBy, joinPem } from '@cluster/pki'
 import { type Clock, createTrigger, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
-import { createAuthorityRound, type TrustStore } from './authority-round.ts'
+import { createCaReconciler, type TrustDistributionStore } from './authority-round.ts'
 import type { ClusterAuthority } from './cluster-authority.ts'
-import { applyTrustUpdate, type MachineTrust, readMachineTrust, type TrustUpdate } from './machine-trust.ts'
-import type { MachineStorage } from './storage.ts'
+import {
+  applyTrustUpdate,
+  type ParsedMachineCredentials,
+  readMachineCredentials,
+  type TrustUpdate,
+} from './machine-trust.ts'
+import type { MachineCredentialStorage } from './storage.ts'
 
 /**
  * Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within five seconds.
@@ -24,7 +29,7 @@ const idleIntervalMs = 60_000
 
 export type TrustManagerOptions = {
   readonly machine: string
-  readonly storage: MachineStorage
+  readonly storage: MachineCredentialStorage
   /** Undefined if another machine has the CA. */
   readonly authority: ClusterAuthority | undefined
   /** The lifetime of new certificates. */
@@ -42,7 +47,7 @@ export type TrustManager = Pick<TrustManagerOptions, 'storage' | 'authority'> & 
    */
   readonly renewUntil: (storeOpened: Promise<unknown>) => Promise<void>
   /** Keeps the credentials current until the signal fires. */
-  readonly run: (store: TrustStore, signal: AbortSignal) => Promise<void>
+  readonly run: (store: TrustDistributionStore, signal: AbortSignal) => Promise<void>
 }
 
 /** On the machine that has the CA, this renews the machine's own certificate first if that is due. @throws `pki/malformed` */
@@ -52,8 +57,8 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
   const warnOfExpiry = createExpiryWarning(clock, log)
 
   /** Reread the credential files each time, because "fleetctl cluster join" also writes them. */
-  const apply = async (update: TrustUpdate): Promise<MachineTrust> => {
-    const held = await readMachineTrust(storage)
+  const apply = async (update: TrustUpdate): Promise<ParsedMachineCredentials> => {
+    const held = await readMachineCredentials(storage)
     // The CA's machine renews locally: after a long downtime, the store would refuse its expired certificate.
     const own = authority?.needsRenewal(held.certificate, lifetimeMs, now())
       ? { certificate: (await authority.renew(held.certificate, lifetimeMs, now())).pem }
@@ -93,8 +98,8 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
     },
     async run(store, signal) {
       const { kv } = store
-      const keys = trustKeysOf(store.prefix)
-      const authorityRound = authority && createAuthorityRound({ ...store, authority, lifetimeMs, clock, log, signal })
+      const keys = trustStoreKeyPaths(store.prefix)
+      const authorityRound = authority && createCaReconciler({ ...store, authority, lifetimeMs, clock, log, signal })
       const trigger = createTrigger(clock)
       /**
        * The CA's updates in the store; undefined until first read. The CA must not publish before that: there may be a
@@ -144,7 +149,12 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
  * Writes certificate, CAs and CRLs in an order that keeps them consistent: listeners reload at any time, and power may
  * fail.
  */
-async function writeChanges(storage: MachineStorage, held: MachineTrust, next: MachineTrust, log: Logger) {
+async function writeChanges(
+  storage: MachineCredentialStorage,
+  held: ParsedMachineCredentials,
+  next: ParsedMachineCredentials,
+  log: Logger,
+) {
   const { certificate, authorities, revocationLists } = next
   if (certificate !== held.certificate) {
     // The CA is appended, because joining machines compare its fingerprint with their token.
@@ -164,7 +174,7 @@ async function writeChanges(storage: MachineStorage, held: MachineTrust, next: M
 }
 
 /** Logs once when a renewal is overdue, and once when the certificate has expired. */
-function createExpiryWarning(clock: Clock, log: Logger): (held: MachineTrust) => void {
+function createExpiryWarning(clock: Clock, log: Logger): (held: ParsedMachineCredentials) => void {
   const dayMs = 24 * 3_600_000
   let loggedStage = ''
   return ({ certificate: { notBefore, notAfter } }) => {

@@ -1,11 +1,11 @@
 import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { check, createKey, createRequest, joinPem, type RevocationList, roleOf } from '@cluster/pki'
+import { check, createKey, createRequest, joinPem, type RevocationList, readCertificateRole } from '@cluster/pki'
 import {
   applyTrustUpdate,
   type ClusterAuthority,
-  type MachineTrust,
+  type ParsedMachineCredentials,
   readJoinToken,
   type TrustUpdate,
 } from '@cluster/trust'
@@ -42,7 +42,7 @@ describe('a cluster authority', () => {
 
   it('gives a machine with a token a certificate for itself, and for no name that it asks for', async () => {
     const made = await join1(await requestOf('m1'))
-    expect(roleOf(made)).toEqual({ role: 'agent', holder: 'm1' })
+    expect(readCertificateRole(made)).toEqual({ role: 'agent', holder: 'm1' })
     expect(made.extensions.subjectAltName.map(({ value }) => value)).toEqual(['10.0.0.12', 'cluster:agent:m1'])
     const options = {
       authorities: [authority.certificate],
@@ -56,7 +56,7 @@ describe('a cluster authority', () => {
   it('gives the certificate of a member for a token that was made for one', async () => {
     const { secret, role } = readJoinToken(authority.createToken(url, dayMs, now, 'member'))
     const made = await join1(await requestOf('keeper'), secret)
-    expect([role, roleOf(made)]).toEqual(['member', { role: 'member', holder: 'keeper' }])
+    expect([role, readCertificateRole(made)]).toEqual(['member', { role: 'member', holder: 'keeper' }])
     expect(check(made, { authorities: [authority.certificate], now, purpose: 'server', name: '10.0.0.12' })).toEqual([])
     await expect(join1(await requestOf('late'), secret, after(2))).rejects.toThrow('the token has expired')
   })
@@ -105,7 +105,7 @@ describe('a cluster authority', () => {
   it('renews for the same key, and forgets what has expired since', async () => {
     const first = await join1(await requestOf('m5'))
     const second = await authority.renew(first, 30 * dayMs, after(20))
-    expect([roleOf(second), second.notAfter]).toEqual([roleOf(first), after(50)])
+    expect([readCertificateRole(second), second.notAfter]).toEqual([readCertificateRole(first), after(50)])
     await authority.renew(second, 30 * dayMs, after(40))
     const latest = (await authority.machines()).find(({ machine }) => machine === 'm5')
     expect(latest).toMatchObject({ isRenewal: true, certificate: { notAfter: after(70) } })
@@ -171,7 +171,7 @@ describe('a cluster authority', () => {
       await expect(join1(other, secret, date)).rejects.toThrow('the token is for another machine')
     await expect(join1(heir, secret, after(50))).rejects.toThrow('the token has expired')
     // The first answer may get lost.
-    for (const _ of [1, 2]) expect(roleOf(await join1(heir, secret, date))?.holder).toBe(machine)
+    for (const _ of [1, 2]) expect(readCertificateRole(await join1(heir, secret, date))?.holder).toBe(machine)
     await authority.revoke(machine)
     await expect(join1(await requestOf(machine), secret, date)).rejects.toThrow('or has been used')
   })
@@ -182,7 +182,7 @@ describe('a rotation', () => {
     const place = join(folder, '..', name)
     const issuer = await createClusterAuthority(place)
     const { secret } = readJoinToken(issuer.createToken(url, dayMs, now))
-    const admit = async (machine: string): Promise<MachineTrust> => ({
+    const admit = async (machine: string): Promise<ParsedMachineCredentials> => ({
       certificate: await issuer.admit({ ...(await requestOf(machine)), secret, names: [], lifetimeMs: dayMs, now }),
       authorities: [issuer.certificate],
       revocationLists: await issuer.revocationLists([], now),
@@ -191,7 +191,7 @@ describe('a rotation', () => {
       trustBundle: issuer.trustBundle(),
       revocationLists: joinPem(await issuer.revocationLists([], now)),
     })
-    const pending = async ({ certificate, authorities }: MachineTrust, date = now) =>
+    const pending = async ({ certificate, authorities }: ParsedMachineCredentials, date = now) =>
       issuer.recordPendingMachines(
         await issuer.importReports(new Map([['m1', joinPem([certificate, ...authorities])]])),
         date,
@@ -262,7 +262,7 @@ describe('a rotation', () => {
   })
 })
 
-const textOf = ({ certificate, authorities, revocationLists }: MachineTrust): string =>
+const textOf = ({ certificate, authorities, revocationLists }: ParsedMachineCredentials): string =>
   joinPem([certificate, ...authorities, ...revocationLists])
 
 async function listOf(from: ClusterAuthority, before: readonly RevocationList[], date: Date): Promise<RevocationList> {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { HttpRequest } from '@cluster/http'
-import { createKey, createRequest, readCertificate, roleOf } from '@cluster/pki'
+import { createKey, createRequest, readCertificate, readCertificateRole } from '@cluster/pki'
 import { createJoinHandler, readJoinToken, type TrustAuditEntry } from '@cluster/trust'
 import { createClusterAuthority } from '@cluster/trust/files'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -52,7 +52,7 @@ it('gives a certificate for the address that the machine has, whatever it asks f
   const { status, text } = await ask({ machine, secret, request })
   const answer = JSON.parse(text)
   const certificate = readCertificate(answer.certificate)
-  expect([status, answer.address, answer.store, roleOf(certificate)?.holder]).toEqual([
+  expect([status, answer.address, answer.store, readCertificateRole(certificate)?.holder]).toEqual([
     200,
     '10.0.0.12',
     store,

@@ -18,11 +18,11 @@ import {
 } from '@cluster/trust'
 import {
   createClusterAuthority,
-  createMachineRequest,
-  machineFilesIn,
-  machineStorageOf,
+  createFileCredentialStorage,
+  createMachineCsr,
   openClusterAuthority,
   openTrustManager,
+  resolveTrustDirectoryPaths,
   writeMachineCredentials,
 } from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
@@ -49,14 +49,14 @@ async function advanceUntil(
 async function startFirstMachine() {
   const root = mkdtempSync(join(tmpdir(), 'trust-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
-  const files = machineFilesIn(join(root, first))
-  const { request } = await createMachineRequest(first, files)
+  const files = resolveTrustDirectoryPaths(join(root, first))
+  const { request } = await createMachineCsr(first, files)
   const authority = await createClusterAuthority(files.authority)
   const { secret } = readJoinToken(authority.createToken('https://127.0.0.1', 60_000, new Date(), 'member'))
   const { pem } = await authority.admit({ secret, request, machine: first, names: ['127.0.0.1'], lifetimeMs })
   const revoked = joinPem(await authority.revocationLists())
   await writeMachineCredentials(files, { certificate: pem, authorities: authority.certificate.pem, revoked })
-  const storage = machineStorageOf(files)
+  const storage = createFileCredentialStorage(files)
   const listener = await serve(createJoinHandler({ authority, storage, store: ['https://store'], lifetimeMs }), {
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
     tls: { ...(await readTlsFiles(files)), clientAuth: 'none' },
@@ -67,8 +67,8 @@ async function startFirstMachine() {
 
 it('a machine joins, follows a CA rotation, and is revoked', async () => {
   const { root, files, storage, token } = await startFirstMachine()
-  const secondFiles = machineFilesIn(join(root, second))
-  const { request } = await createMachineRequest(second, secondFiles)
+  const secondFiles = resolveTrustDirectoryPaths(join(root, second))
+  const { request } = await createMachineCsr(second, secondFiles)
   const joined = await joinCluster(token, { machine: second, request })
   expect(joined).toMatchObject({ address: '127.0.0.1', store: ['https://store'] })
   await writeMachineCredentials(secondFiles, joined)
@@ -100,7 +100,7 @@ it('a machine joins, follows a CA rotation, and is revoked', async () => {
     for await (const event of rotateClusterAuthority(authority, waiting)) events.push(event)
   })
   expect(events.at(-1)).toMatchObject({ kind: 'finished', machines: { length: 2 } })
-  const secondStorage = machineStorageOf(secondFiles)
+  const secondStorage = createFileCredentialStorage(secondFiles)
   await advanceUntil(clock, 2, async () => (await secondStorage.read('authorities')) === authority.certificate.pem)
   const renewed = readCertificate(await secondStorage.read('certificate'))
   expect(renewed.issuer).toEqual(authority.certificate.subject)
@@ -118,7 +118,7 @@ it.each([
   ['a wrong secret', { secret: '1.x' }, 'refuses (HTTP 403): the token is not of this cluster'],
 ])('a machine cannot join with a token that has %s', async (_, change, message) => {
   const { root, token } = await startFirstMachine()
-  const { request } = await createMachineRequest(second, machineFilesIn(join(root, second)))
+  const { request } = await createMachineCsr(second, resolveTrustDirectoryPaths(join(root, second)))
   await expect(joinCluster({ ...token, ...change }, { machine: second, request })).rejects.toMatchObject({
     code: 'trust/join-failed',
     message: expect.stringContaining(message),

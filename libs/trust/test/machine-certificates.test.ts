@@ -5,13 +5,13 @@ import { createKey, createRequest, joinPem } from '@cluster/pki'
 import { systemClock } from '@cluster/prelude/system'
 import { createModelKv } from '@cluster/testing'
 import { listCertificateExpiries, readJoinToken } from '@cluster/trust'
-import { createClusterAuthority, machineFilesIn, machineStorageOf } from '@cluster/trust/files'
+import { createClusterAuthority, createFileCredentialStorage, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
 
 it('leaves out machines that were revoked, also by a CA that has since been removed', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'machine-certificates-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  const [files, prefix, lifetimeMs] = [machineFilesIn(folder), '/fleet/trust', 86_400_000]
+  const [files, prefix, lifetimeMs] = [resolveTrustDirectoryPaths(folder), '/fleet/trust', 86_400_000]
   const kv = createModelKv()
   const [authority, former] = [
     await createClusterAuthority(files.authority),
@@ -28,7 +28,14 @@ it('leaves out machines that were revoked, also by a CA that has since been remo
   writeFileSync(files.caFile, authority.certificate.pem)
   writeFileSync(files.crlFile, joinPem(await authority.revocationLists()))
 
-  const options = { kv, prefix, machine: 'own', storage: machineStorageOf(files), lifetimeMs, clock: systemClock }
+  const options = {
+    kv,
+    prefix,
+    machine: 'own',
+    storage: createFileCredentialStorage(files),
+    lifetimeMs,
+    clock: systemClock,
+  }
   expect(
     (await listCertificateExpiries(options, new AbortController().signal)).map(({ machineId }) => machineId),
   ).toEqual(['away', 'own'])

@@ -1,19 +1,19 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { check, roleOf } from '@cluster/pki'
+import { check, readCertificateRole } from '@cluster/pki'
 import { readJoinToken } from '@cluster/trust'
-import { createClusterAuthority, createMachineRequest, machineFilesIn } from '@cluster/trust/files'
+import { createClusterAuthority, createMachineCsr, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 
 const directory = await mkdtemp(join(tmpdir(), 'trust-'))
 const authority = await createClusterAuthority(join(directory, 'authority'))
 const token = authority.createToken('https://10.0.0.11:2381', 60_000)
 
 // A new machine creates its key. Over the network, joinCluster and createJoinHandler carry its request.
-const { request } = await createMachineRequest('web-1', machineFilesIn(join(directory, 'web-1')))
+const { request } = await createMachineCsr('web-1', resolveTrustDirectoryPaths(join(directory, 'web-1')))
 const { secret } = readJoinToken(token)
 const certificate = await authority.admit({ secret, request, machine: 'web-1', names: [], lifetimeMs: 86_400_000 })
-console.log(roleOf(certificate)?.role)
+console.log(readCertificateRole(certificate)?.role)
 
 await authority.revoke('web-1')
 const revocationLists = await authority.revocationLists()

@@ -10,13 +10,18 @@
 
 export { UnitFileError, type UnitFileErrorCode } from './errors.ts'
 export { encodeText } from './syntax/byte-text.ts'
-export { addValue, literalValue, removeValue, setValue } from './syntax/edit.ts'
+export { addValue, escapeLiteralValue, removeValue, setValue } from './syntax/edit.ts'
 export { parseUnitFile, renderUnitFile, type UnitFile, type UnitFileBlock } from './syntax/source.ts'
 
 // Evaluation by systemd's rules.
 
-export { anyMachine, type SpecifierContext } from './names/specifiers.ts'
-export { type EvaluateOptions, effectiveText, evaluateUnit, type UnitEvaluation } from './systemd/evaluate-unit.ts'
+export { placeholderSpecifierContext, type SpecifierContext } from './names/specifiers.ts'
+export {
+  type EvaluateOptions,
+  evaluateUnit,
+  renderMergedUnitFile,
+  type UnitEvaluation,
+} from './systemd/evaluate-unit.ts'
 export type { UnitMessage } from './values/unit-message.ts'
 
 // Lint.
@@ -28,7 +33,7 @@ export { sarifLog } from './lint/sarif.ts'
 
 // Validation for a cluster.
 
-export { checkUnit, type ReadUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
+export { checkUnit, type ParsedFleetUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'
 export { renderOptions, type UnitOption } from './syntax/unit-option.ts'
 
 // Unit names.
@@ -44,38 +49,38 @@ export { createUnitTree, type UnitTree, type UnitTreeEntry } from './systemd/uni
 
 // ---- For packages of this repository. Users need none of it, and it may change with any version. ----
 
-export { type AtMostOne, atMostOneOfText, readAtMostOne } from './fleet/at-most-one.ts'
+export { type AtMostOneSettings, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export {
   checkFleetUnitName,
-  defaultFleetSuffix,
   fleetUnitTypes,
   hasFleetUnitType,
   parseFleetName,
+  withDefaultServiceSuffix,
 } from './fleet/fleet-name.ts'
 export {
   checkFleetOptions,
   type FleetRequirements,
-  fleetItems,
+  rawXFleetValues,
   unrecognizedFleetKeyMessage,
   unrecognizedFleetKeys,
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
-export { optionsOfText, readOptions, type UnitRules } from './fleet/read-options.ts'
-export { checkUnitName, problemText, sizeProblems } from './fleet/read-unit.ts'
+export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
+export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
-export { triggeredBy } from './fleet/triggered-unit.ts'
-export { hashOptions, hashStored, shortHash } from './fleet/unit-hash.ts'
-export { installOptions, installSectionNames } from './install/install-section.ts'
-export type { LintOmission } from './lint/collector.ts'
-export { omissionText } from './lint/omission-text.ts'
+export { triggeredUnitName } from './fleet/triggered-unit.ts'
+export { hashOptions, hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
+export { installOptions, unitsListedInInstallKey } from './install/install-section.ts'
+export type { OmittedFindings } from './lint/collector.ts'
+export { describeOmittedFindings } from './lint/omission-text.ts'
 export {
   escapeBusLabel,
   goEscapeName,
   goEscapePath,
   goUnescapeName,
   goUnescapePath,
-  pathRemark,
+  pathEscapeProblem,
 } from './names/escape.ts'
 export { expandSpecifiers } from './names/specifiers.ts'
 export { isLoadableName, templateOf, unitNameParts, unitTypes } from './names/unit-name.ts'
@@ -87,12 +92,12 @@ export type { UnitCondition, UnitEnvironmentFile } from './systemd/evaluate-unit
 export { mapUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { systemSearchPath, type UnitSearchPath } from './systemd/unit-search-path.ts'
-export { type ContainerRun, containerRuns, runOption } from './values/container-run.ts'
+export { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from './values/container-run.ts'
 export {
   commandArguments,
   type Environment,
-  environmentOf,
   mergeEnvironments,
+  parseEnvAssignments,
   parseEnvironmentFile,
 } from './values/exec-environment.ts'
 export { type ExecCommand, parseExecLine } from './values/exec-line.ts'

@@ -1,9 +1,9 @@
-/** Tests of `effectiveText` and of the basic use of `evaluateUnit`. */
+/** Tests of `renderMergedUnitFile` and of the basic use of `evaluateUnit`. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { effectiveText, evaluateUnit, parseUnitName, type UnitEvaluation } from '../src/index.ts'
+import { evaluateUnit, parseUnitName, renderMergedUnitFile, type UnitEvaluation } from '../src/index.ts'
 import { realUnits } from './real-units.ts'
 
 describe('evaluateUnit(text)', () => {
@@ -45,15 +45,15 @@ const meaningOf = ({ loadState, refusal, settings, commands, conditions, environ
 function expectSameMeaning(unitName: string, text: string | Uint8Array, ...dropIns: readonly string[]): void {
   const unit = evaluateUnit(text, { unitName, dropIns })
   if (unit.mainFile === 'stopped' || unit.loadState === 'masked') return
-  const whole = effectiveText(unit)
+  const whole = renderMergedUnitFile(unit)
   expect(meaningOf(evaluateUnit(`${whole}\n`, { unitName }))).toEqual(meaningOf(unit))
 }
 
-describe('effectiveText', () => {
+describe('renderMergedUnitFile', () => {
   it('keeps the last value of a key, a list after its last reset, and applies drop-ins', () => {
     const text = '[Service]\nNice=1\nExecStart=/bin/a\nNice=2\n'
     const dropIns = ['[Service]\nExecStart=\nExecStart=/bin/b \\\nc\nRestart=alwyas\n']
-    expect(effectiveText(evaluateUnit(text, { dropIns }))).toBe('[Service]\nNice=2\nExecStart=/bin/b  c\n')
+    expect(renderMergedUnitFile(evaluateUnit(text, { dropIns }))).toBe('[Service]\nNice=2\nExecStart=/bin/b  c\n')
   })
 
   it('means the same as the files, for all real units and all examples of lint', () => {

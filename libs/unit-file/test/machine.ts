@@ -1,6 +1,6 @@
-import { anyMachine, type SpecifierContext } from '../src/index.ts'
+import { placeholderSpecifierContext, type SpecifierContext } from '../src/index.ts'
 
-const { fragmentPath: _, ...directories } = anyMachine
+const { fragmentPath: _, ...directories } = placeholderSpecifierContext
 
 /** A machine for tests whose answers do not depend on it. */
 export const machine: SpecifierContext = {

@@ -1,4 +1,4 @@
-import { effectiveText, evaluateUnit } from '@cluster/unit-file'
+import { evaluateUnit, renderMergedUnitFile } from '@cluster/unit-file'
 
 const text = `[Unit]
 Description=Greets %i
@@ -14,4 +14,4 @@ const dropIn = { path: '10-slow.conf', text: '[Service]\nRestartSec=5s\n' }
 const unit = evaluateUnit(text, { unitName: 'hello@Ada.service', dropIns: [dropIn] })
 console.log(unit.loadState, unit.description, unit.environment[0])
 for (const { kind, line, text } of unit.messages) console.log(`${kind} in line ${line}: ${text}`)
-console.log(effectiveText(unit))
+console.log(renderMergedUnitFile(unit))

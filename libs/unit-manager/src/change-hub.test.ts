@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest'
-import { createChangeHub } from './change-hub.ts'
+import { createUnitChangeEmitter } from './change-hub.ts'
 
-const listenTo = (hub: ReturnType<typeof createChangeHub>) => {
+const listenTo = (hub: ReturnType<typeof createUnitChangeEmitter>) => {
   const stop = new AbortController()
   return { stop, changes: hub.listen(stop.signal)[Symbol.asyncIterator]() }
 }
 
 it('gives a slow listener one set of all that changed', async () => {
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const { changes } = listenTo(hub)
   hub.announce(['a'])
   hub.announce(['b', 'a'])
@@ -15,7 +15,7 @@ it('gives a slow listener one set of all that changed', async () => {
 })
 
 it('wakes a listener that waits', async () => {
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const { changes } = listenTo(hub)
   const next = changes.next()
   hub.announce(['a'])
@@ -23,7 +23,7 @@ it('wakes a listener that waits', async () => {
 })
 
 it('delivers to every listener independently', async () => {
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const one = listenTo(hub)
   const two = listenTo(hub)
   hub.announce(['a'])
@@ -33,7 +33,7 @@ it('delivers to every listener independently', async () => {
 })
 
 it('ends when the signal fires, when the hub closes, and when it was already over', async () => {
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const one = listenTo(hub)
   const next = one.changes.next()
   one.stop.abort()
@@ -49,7 +49,7 @@ it('ends when the signal fires, when the hub closes, and when it was already ove
 })
 
 it('an empty announcement wakes no listener', async () => {
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const { changes } = listenTo(hub)
   const next = changes.next()
   hub.announce([])

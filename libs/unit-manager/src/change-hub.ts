@@ -2,7 +2,7 @@
  * Broadcasts the names of changed units. Names are coalesced per listener: a slow listener gets one set, not a backlog.
  */
 
-export type ChangeHub = {
+export type UnitChangeEmitter = {
   /** Adds names for every listener. */
   readonly announce: (names: Iterable<string>) => void
   /** Yields the names announced after this call, in batches. Ends when a signal aborts or the hub closes. */
@@ -13,7 +13,7 @@ export type ChangeHub = {
 
 type Listener = { pending: Set<string>; wake: () => void }
 
-export function createChangeHub(): ChangeHub {
+export function createUnitChangeEmitter(): UnitChangeEmitter {
   const listeners = new Set<Listener>()
   let closed = false
 

@@ -6,7 +6,7 @@
  * containers get a label, and an `ExecStopPost=` stops every container with that label. systemd reports the unit as
  * stopped only after that command.
  */
-import { containerRuns, readOptions, runOption } from '@cluster/unit-file'
+import { containerRunOptionValue, findContainerRunCommands, readOptions } from '@cluster/unit-file'
 import { prePullLines } from './image-pull.ts'
 
 /** The comment that precedes every block that this machine appends to a unit file. */
@@ -18,7 +18,7 @@ const heading = `${localAdditionMarker}containers end with their unit.\n`
  * after the unit has moved. Each running unit has one file, named after its label, with the boot ID and the client's
  * path.
  */
-export const autoRestartDirectory = '/var/lib/fleet/containers'
+export const restartPolicyRecordDirectory = '/var/lib/fleet/containers'
 
 const anyClient = String.raw`(?<![\w./$}]|\w-)((?:/[\w./-]*/)?(?:docker|podman|nerdctl))`
 /** Whitespace between words, including line continuations. */
@@ -69,7 +69,7 @@ export function withoutLocalAdditions(file: Uint8Array): Uint8Array {
 /**
  * A shell script that clears the restart policy of a unit's containers and stops them. It fails while docker is down.
  */
-export const stopPermanentlyScript = (client: string, label: string): string =>
+export const containerStopScript = (client: string, label: string): string =>
   `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
 
 /**
@@ -83,15 +83,15 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
   const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
   // A container that `ExecStartPre=` starts by name may be shared with other units, so it is not stopped.
   const starts = found(startsContainer).filter(({ input }) => input.startsWith('ExecStart='))
-  const runs = commands.flatMap((line) => containerRuns(line.slice(line.indexOf('=') + 1)))
+  const runs = commands.flatMap((line) => findContainerRunCommands(line.slice(line.indexOf('=') + 1)))
   const clients = new Set([...found(makesContainer), ...starts].map(([, client = '']) => client))
   // A detached container has no client process that could forward systemd's stop signal.
   const isDetached = runs.some(({ options }) => options.some((word) => /^(?:--detach|-[it]*d[it]*)$/.test(word)))
   const atEnd = (command: string) => [...(isDetached ? [`ExecStop=${command}`] : []), `ExecStopPost=${command}`]
   return [...clients].flatMap((client) => {
-    if (runs.some((run) => (runOption(run, 'restart') ?? 'no') !== 'no')) {
-      const [file, end] = [`${autoRestartDirectory}/${label}`, stopPermanentlyScript(client, label)]
-      const note = `mkdir -p ${autoRestartDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
+    if (runs.some((run) => (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no')) {
+      const [file, end] = [`${restartPolicyRecordDirectory}/${label}`, containerStopScript(client, label)]
+      const note = `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
       return [
         // `ExecCondition=` runs before all of the unit's own commands.
         `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
@@ -101,7 +101,7 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
     // A container that was started before fleet adopted its unit has no label. It is stopped by name, but only if the
     // client was killed: a client that exited by itself may have failed because an unrelated container has that name.
     const list = `ids=$(${client} ps -q --filter label=fleet.unit=${label}; echo $1; [ "$EXIT_CODE" != killed ] || echo $2)`
-    const names = [starts.map(([, , name]) => name), runs.map((run) => runOption(run, 'name'))].map(
+    const names = [starts.map(([, , name]) => name), runs.map((run) => containerRunOptionValue(run, 'name'))].map(
       (all) => `"${all.filter((name = '') => /^[\w.%${}-]+$/.test(name)).join(' ')}"`,
     )
     return atEnd(`-${shell(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`)

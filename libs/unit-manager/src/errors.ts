@@ -27,7 +27,7 @@ export class SystemdError extends ClusterError<SystemdErrorCode> {
  *
  * @param path the host's unit file; undefined for a unit without a file, such as a manual mount
  */
-export const nameTaken = (name: string, path: string | undefined): SystemdError =>
+export const unitNameTakenError = (name: string, path: string | undefined): SystemdError =>
   new SystemdError(
     'systemd/name-taken',
     path === undefined

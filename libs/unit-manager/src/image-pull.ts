@@ -2,13 +2,13 @@
  * Adds an `ExecStartPre=` that pulls a unit's container image. `docker run` would pull a missing image itself, but the
  * unit would be reported as active during the download, or hit its start timeout.
  */
-import { type ContainerRun, containerRuns, type UnitOption } from '@cluster/unit-file'
+import { type ContainerRunCommand, findContainerRunCommands, type UnitOption } from '@cluster/unit-file'
 
 /** Whether a command line fetches an image. */
 export const pullsImage = (command: string): boolean => /\b(?:docker|podman|nerdctl) +(?:image +)?pull /.test(command)
 
 /** Whether a plain `pull IMAGE` fetches the same image that this `run` command would fetch. */
-export function canPrePull({ image, options }: ContainerRun): boolean {
+export function canPrePull({ image, options }: ContainerRunCommand): boolean {
   const decides =
     /^\$[^{]|^--(?:pull|platform|arch|os|variant|authfile|creds|cert-dir|tls-verify|decryption-key|rootfs)\b/
   // An unknown option may take no value; the word parsed as its value would then be the real image.
@@ -27,7 +27,7 @@ export function prePullLines(options: readonly UnitOption[]): readonly string[] 
   const values = (key: RegExp): readonly string[] =>
     options.flatMap(({ section, name, value }) => (section === 'Service' && key.test(name) ? [value] : []))
   const [start = '', ...others] = values(/^ExecStart$/)
-  const [run] = /^[\w/][\w./-]* +run\s/.test(start) ? containerRuns(start.replaceAll('\\\n', ' ')) : []
+  const [run] = /^[\w/][\w./-]* +run\s/.test(start) ? findContainerRunCommands(start.replaceAll('\\\n', ' ')) : []
   if (run === undefined || !start.startsWith(run.client) || others.length > 0 || !canPrePull(run)) return []
   const canAskForTime = values(/^NotifyAccess$/).at(-1) === 'all'
   const limit = values(/^Timeout(?:Start)?Sec$/).at(-1)

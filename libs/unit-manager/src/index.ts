@@ -9,12 +9,12 @@
  */
 export { defaultUnitsDirectory } from './defaults.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
-export type { UnitReason, UnitReasonKind } from './diagnose/unit-reason.ts'
+export type { UnitFailureReason, UnitFailureReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
-export { type Activity, activityOf, hasEnded, isUp } from './states.ts'
+export { type ActiveStateCategory, classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
 export type {
   FencingDeadline,
   JobKind,
@@ -22,37 +22,47 @@ export type {
   UnitExit,
   UnitJob,
   UnitManager,
-  UnitRuntime,
+  UnitRuntimeState,
 } from './unit-manager.ts'
 
 // For packages that implement the port.
 
-export { type ChangeHub, createChangeHub } from './change-hub.ts'
+export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
 export {
-  autoRestartDirectory,
+  containerStopScript,
   localAdditionMarker,
-  stopPermanentlyScript,
+  restartPolicyRecordDirectory,
   withContainerCleanup,
   withoutLocalAdditions,
 } from './container-cleanup.ts'
 export { withContainerError } from './diagnose/container-errors.ts'
-export { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './diagnose/job-problem.ts'
-export { nameTaken } from './errors.ts'
+export {
+  dependencyFailedMessage,
+  serviceAlreadyActiveMessage,
+  triggerNotLoadedMessage,
+} from './diagnose/job-problem.ts'
+export { unitNameTakenError } from './errors.ts'
 export { canPrePull, pullsImage } from './image-pull.ts'
-export { logTailOf } from './log-tail.ts'
+export { lastLogLines } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export {
   describeCondition,
   type OutputTarget,
-  readDefinition,
+  readUnitDefinition,
   type ServiceDefinition,
   type TimerBase,
-  type TimerRules,
+  type TimerSettings,
   type TimerTrigger,
   type UnitDefinition,
 } from './rules/definition.ts'
 export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
 export { createFencer, type Fencer } from './rules/fencer.ts'
 export { createJobQueue, type JobQueue, type StateChange } from './rules/job-queue.ts'
-export { type ExecKey, type ExitSet, execKeys, restartPolicies, type ServiceRules } from './rules/service-rules.ts'
+export {
+  type ExecKey,
+  type ExitStatusSet,
+  execKeys,
+  restartPolicies,
+  type ServiceLifecycleSettings,
+} from './rules/service-rules.ts'
 export { noRelations, type UnitGraph } from './rules/transaction.ts'

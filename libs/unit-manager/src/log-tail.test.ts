@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { logTailOf } from './log-tail.ts'
+import { lastLogLines } from './log-tail.ts'
 
-const linesOf = (...messages: readonly string[]) => logTailOf(messages.map((message) => ({ message })))
+const linesOf = (...messages: readonly string[]) => lastLogLines(messages.map((message) => ({ message })))
 
 it('keeps the last three non-empty lines', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])

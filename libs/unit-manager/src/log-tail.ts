@@ -5,7 +5,7 @@ const linesMax = 3
 const lineLengthMax = 200
 
 /** The last non-empty lines, oldest first, without control characters. */
-export function logTailOf(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
+export function lastLogLines(entries: readonly Pick<JournalEntry, 'message'>[]): readonly string[] {
   return entries
     .flatMap(({ message }) => message.split('\n'))
     .map(plainText)

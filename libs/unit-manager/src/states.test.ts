@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { activityOf, hasEnded, isUp } from './states.ts'
+import { classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
 
 it.each([
   ['active', 'running', false, true],
@@ -12,7 +12,7 @@ it.each([
   ['failed', 'failed', true, false],
   ['newfangled', 'unknown', false, false],
 ])('%s is %s; ended: %s, up: %s', (activeState, activity, ended, up) => {
-  expect(activityOf(activeState)).toBe(activity)
+  expect(classifyActiveState(activeState)).toBe(activity)
   expect(hasEnded(activeState)).toBe(ended)
-  expect(isUp({ activeState })).toBe(up)
+  expect(isActiveOrActivating({ activeState })).toBe(up)
 })

@@ -6,19 +6,19 @@
 import { constants, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ensureDirectory, isTemporaryName, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
-import { type AtMostOne, hashStored, readAtMostOne, readOptions } from '@cluster/unit-file'
+import { type AtMostOneSettings, hashRenderedUnit, readAtMostOne, readOptions } from '@cluster/unit-file'
 import { withContainerCleanup, withoutLocalAdditions } from './container-cleanup.ts'
 import { SystemdError } from './errors.ts'
 import { nameProblem, requireManageableName } from './manageable-name.ts'
 
 /** A unit file in the directory. `hash` is undefined if the file exists but cannot be read. */
-export type DirectoryUnit = {
+export type UnitDirectoryEntry = {
   readonly name: string
   readonly hash: string | undefined
   readonly problem?: string
-  readonly atMostOne?: AtMostOne | undefined
+  readonly atMostOne?: AtMostOneSettings | undefined
 }
 
 export type UnitDirectory = {
@@ -26,7 +26,7 @@ export type UnitDirectory = {
   /** The path of a unit's file, whether or not it exists. */
   readonly pathOf: (name: string) => string
   /** Lists the units by name. Other files are skipped, with one warning each. */
-  readonly list: () => Promise<readonly DirectoryUnit[]>
+  readonly list: () => Promise<readonly UnitDirectoryEntry[]>
   readonly has: (name: string) => Promise<boolean>
   /** The text of a unit; undefined when there is none. */
   readonly read: (name: string) => Promise<string | undefined>
@@ -44,7 +44,7 @@ export type UnitDirectory = {
 export async function openUnitDirectory(path: string, log: Logger): Promise<UnitDirectory> {
   const reported = new Set<string>()
   // Cached by inode, size and mtime, so that `list` does not read and hash every file again.
-  const known = new Map<string, { stamp: string; unit: DirectoryUnit | undefined }>()
+  const known = new Map<string, { stamp: string; unit: UnitDirectoryEntry | undefined }>()
 
   const pathOf = (name: string): string => {
     requireManageableName(name)
@@ -61,7 +61,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   }
 
   /** Called every few seconds for files that rarely change, so it reads a file only when `lstat` shows a change. */
-  function describe(name: string): DirectoryUnit | undefined {
+  function describe(name: string): UnitDirectoryEntry | undefined {
     const file = join(path, name)
     try {
       const stats = lstatSync(file, { bigint: true, throwIfNoEntry: false })
@@ -79,20 +79,20 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     }
   }
 
-  function readUnit(name: string, bytes: Uint8Array): DirectoryUnit | undefined {
+  function readUnit(name: string, bytes: Uint8Array): UnitDirectoryEntry | undefined {
     const own = withoutLocalAdditions(bytes)
     const options = readOptions(own)
     // Hash the stored bytes, not the parsed options: the program that wrote the file may parse differently.
-    if (options.ok) return { name, hash: hashStored(own), atMostOne: readAtMostOne(name, options.value) }
+    if (options.ok) return { name, hash: hashRenderedUnit(own), atMostOne: readAtMostOne(name, options.value) }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)
     return undefined
   }
 
-  async function list(): Promise<readonly DirectoryUnit[]> {
+  async function list(): Promise<readonly UnitDirectoryEntry[]> {
     const names = await onDisk('read', path, async () => readdirSync(path))
     const candidates = new Set<string>()
     for (const name of names.sort()) {
-      if (isTemporaryName(name)) continue
+      if (isAtomicWriteTempName(name)) continue
       const problem = nameProblem(name)
       if (problem === undefined) candidates.add(name)
       else reportOnce(name, problem)
@@ -133,7 +133,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     requireSafePermissions(path)
     // Remove temporary files left by a crash during a write.
     for (const entry of await readdir(path, { withFileTypes: true })) {
-      if (entry.isFile() && isTemporaryName(entry.name)) await rm(join(path, entry.name))
+      if (entry.isFile() && isAtomicWriteTempName(entry.name)) await rm(join(path, entry.name))
     }
   })
   return { path, pathOf, list, has, read, write, remove }

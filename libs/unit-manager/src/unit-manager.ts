@@ -25,7 +25,7 @@ export type UnitExit = (
   readonly command?: { readonly key: string; readonly index: number } | undefined
 }
 
-export type UnitRuntime = {
+export type UnitRuntimeState = {
   /** systemd's LoadState: `loaded`, `not-found`, `bad-setting`, `error`, `masked`. */
   readonly loadState: string
   /** systemd's ActiveState: `active`, `reloading`, `inactive`, `failed`, `activating`, `deactivating`. */
@@ -100,7 +100,7 @@ export interface UnitManager extends AsyncDisposable {
    *
    * @throws SystemdError `systemd/unavailable`, `systemd/timeout`, `systemd/directory`
    */
-  list(): Promise<ReadonlyMap<string, UnitRuntime>>
+  list(): Promise<ReadonlyMap<string, UnitRuntimeState>>
   /**
    * Writes the file atomically and links it (runtime). Call `reload()` before `start()`. Loading over an existing unit
    * replaces its text and enablement; a running unit keeps running until `restart()`. If systemd rejects the file, the
@@ -121,7 +121,7 @@ export interface UnitManager extends AsyncDisposable {
   /** Makes systemd read the files again (daemon-reload). */
   reload(): Promise<void>
   /**
-   * Enqueues a start job and returns without waiting for it; `UnitRuntime.job` reports the result. Does nothing if the
+   * Enqueues a start job and returns without waiting for it; `UnitRuntimeState.job` reports the result. Does nothing if the
    * unit is already running.
    *
    * @throws SystemdError `systemd/refused` if the unit was not loaded or systemd rejects the job

@@ -1,10 +1,10 @@
 /** Encodes one batch of records into a reused buffer, so that appending allocates nothing per record. */
 import type { HardState, LogEntry } from './log-port.ts'
 import {
+  encodeFsyncMarkerRecord,
   encodeHardState,
   encodeSegmentInfo,
   encodeSnapshotPosition,
-  encodeSyncedMark,
   entryPrefixBytes,
   hardStatePrefixBytes,
   type SegmentInfo,
@@ -22,7 +22,7 @@ export const hardStateRecordBytes = ({ votedFor = '' }: HardState): number =>
 /** The on-disk size of a snapshot record. */
 export const snapshotRecordBytes = recordBytes(16)
 /** The on-disk size of a "synced" or "end" record. */
-export const markRecordBytes = recordBytes(8)
+export const syncMarkerRecordBytes = recordBytes(8)
 
 export class BatchBuffer {
   #bytes = new Uint8Array(256 * 1024)
@@ -72,12 +72,12 @@ export class BatchBuffer {
 
   /** Adds a mark that all earlier records are durable. */
   addSynced(): void {
-    this.#add(recordType.synced, encodeSyncedMark(this.#sequence), this.#seed)
+    this.#add(recordType.synced, encodeFsyncMarkerRecord(this.#sequence), this.#seed)
   }
 
   /** Adds a mark that the log was closed cleanly. */
   addEnd(): void {
-    this.#add(recordType.end, encodeSyncedMark(this.#sequence), this.#seed)
+    this.#add(recordType.end, encodeFsyncMarkerRecord(this.#sequence), this.#seed)
   }
 
   /** The size of the batch so far. */

@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 export { WalError, type WalErrorCode } from './errors.ts'
-export type { HardState, Log, LogEntry, LogIdentity, Recovered, Snapshots, SnapshotWriter } from './log-port.ts'
+export type { HardState, Log, LogEntry, LogIdentity, RecoveredLogState, Snapshots, SnapshotWriter } from './log-port.ts'
 export { type OpenLogOptions, openLog } from './open-log.ts'
 export { type OpenSnapshotsOptions, openSnapshots } from './snapshots.ts'
 

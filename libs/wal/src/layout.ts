@@ -11,8 +11,8 @@ export const snapshotDirectory = (directory: string): string => join(directory, 
 export const dataDirectoryEntries: readonly string[] = ['log', 'log.tmp', 'snapshots', 'lock']
 
 /** The file names of the preallocated spare segment: when it is ready, and while it is being zero-filled. */
-export const spareName = 'spare'
-export const temporarySpareName = 'spare.tmp'
+export const spareSegmentFileName = 'spare'
+export const spareSegmentTempFileName = 'spare.tmp'
 
 const hex = (value: number): string => value.toString(16).padStart(16, '0')
 
@@ -34,6 +34,9 @@ export function parseSnapshotName(name: string): SnapshotPosition | undefined {
 
 /** Whether a file in the `log` directory is named like one that this library creates. */
 export const isLogFileName = (name: string): boolean =>
-  parseSegmentName(name) !== undefined || name === spareName || name === temporarySpareName || name.endsWith('.broken')
+  parseSegmentName(name) !== undefined ||
+  name === spareSegmentFileName ||
+  name === spareSegmentTempFileName ||
+  name.endsWith('.broken')
 
 const parseHex = (digits: string | undefined): number => Number.parseInt(digits ?? '', 16)

@@ -18,7 +18,7 @@ export type HardState = { readonly term: number; readonly votedFor: string | und
 export type LogIdentity = { readonly clusterId: string; readonly memberId: string; readonly extra: string }
 
 /** The state that `openLog` recovered. A new log has no entries, no snapshot and term 0. */
-export type Recovered = {
+export type RecoveredLogState = {
   readonly identity: LogIdentity
   readonly isFresh: boolean
   readonly hardState: HardState

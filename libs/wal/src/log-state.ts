@@ -6,7 +6,7 @@ import type { HardState } from './log-port.ts'
 import type { SnapshotPosition } from './payload.ts'
 
 /** The terms of consecutive entries, run-length encoded; most logs have only a few runs. */
-export class TermRuns {
+export class RunLengthEncodedTerms {
   /** The index of the last entry; `baseIndex` if there is none. */
   lastIndex = 0
   /** The index that precedes the first known entry. */
@@ -65,7 +65,7 @@ export class TermRuns {
 
 /** The state of a log while its records are read. */
 export class LogState {
-  readonly terms = new TermRuns()
+  readonly terms = new RunLengthEncodedTerms()
   /** The file position of each entry from `terms.baseIndex + 1` on: segment ordinal × 2^32 + offset. */
   readonly positions: number[] = []
   hardState: HardState = { term: 0, votedFor: undefined, commit: 0 }

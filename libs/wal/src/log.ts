@@ -9,21 +9,21 @@ import {
   BatchBuffer,
   entryRecordBytes,
   hardStateRecordBytes,
-  markRecordBytes,
   snapshotRecordBytes,
+  syncMarkerRecordBytes,
 } from './batch-buffer.ts'
 import type { Disk, DiskFile, DiskLock } from './disk.ts'
 import { cleanUpIgnoringErrors, isNoSpace, WalError } from './errors.ts'
 import { logDirectory, parseSnapshotName, segmentName, snapshotDirectory, snapshotName } from './layout.ts'
 import type { HardState, Log, LogEntry } from './log-port.ts'
-import type { TermRuns } from './log-state.ts'
+import type { RunLengthEncodedTerms } from './log-state.ts'
 import { encodeSegmentInfo, type SegmentInfo, type SnapshotPosition, toHex } from './payload.ts'
 import { alignToSector, headerBytes, recordBytes, sectorBytes } from './record.ts'
 import { SpareSegment } from './spare.ts'
-import { checksumSeedOf } from './walk.ts'
+import { segmentChecksumSeed } from './walk.ts'
 
 /** The space reserved at the end of a segment: one sector for a "synced" record and one for an "end" record. */
-export const segmentMarginBytes = 2 * sectorBytes
+export const segmentReservedTailBytes = 2 * sectorBytes
 const markAfterIdleMs = 100
 const roomCheckEveryMs = 1000
 
@@ -47,7 +47,7 @@ export type LogWriterState = {
   readonly isEnded: boolean
   /** Oldest first; the last is the current one. */
   readonly segments: readonly SegmentFile[]
-  readonly terms: TermRuns
+  readonly terms: RunLengthEncodedTerms
   readonly hardState: HardState
   readonly snapshot: SnapshotPosition | undefined
 }
@@ -58,14 +58,14 @@ export type SegmentFile = { readonly path: string; readonly maxIndex: number }
 export const newSegmentId = (randomBytes: (count: number) => Uint8Array): string => toHex(randomBytes(8))
 
 /** Encodes the records that start every segment: the segment header, the hard state and the latest snapshot. */
-export function addSegmentStart(
+export function addSegmentHeaderRecords(
   buffer: BatchBuffer,
   sequence: number,
   info: SegmentInfo,
   hardState: HardState,
   snapshot: SnapshotPosition | undefined,
 ): Uint8Array {
-  buffer.begin(checksumSeedOf(info.id), sequence, 0)
+  buffer.begin(segmentChecksumSeed(info.id), sequence, 0)
   buffer.addSegment(info)
   buffer.addHardState(hardState)
   if (snapshot !== undefined) buffer.addSnapshot(snapshot)
@@ -91,7 +91,7 @@ export class DurableLog implements Log {
   readonly #folder: string
   readonly #buffer = new BatchBuffer()
   readonly #spare: SpareSegment
-  readonly #terms: TermRuns
+  readonly #terms: RunLengthEncodedTerms
   readonly #older: SegmentFile[]
   /** The size of a segment's first record. */
   readonly #infoBytes: number
@@ -125,7 +125,7 @@ export class DurableLog implements Log {
     this.#file = position.file
     this.#info = position.info
     this.#infoBytes = recordBytes(encodeSegmentInfo(position.info).length)
-    this.#seed = checksumSeedOf(position.info.id)
+    this.#seed = segmentChecksumSeed(position.info.id)
     this.#offset = position.offset
     this.#sequence = position.nextSequence
     this.#hardState = position.hardState
@@ -240,7 +240,7 @@ export class DurableLog implements Log {
     this.#isClosed = true
     try {
       if (this.#failure !== undefined) return
-      if (!this.#isEnded && this.#fits(markRecordBytes, 0)) {
+      if (!this.#isEnded && this.#fits(syncMarkerRecordBytes, 0)) {
         this.#buffer.begin(this.#seed, this.#sequence, this.#place)
         this.#buffer.addEnd()
         this.#writeBatch()
@@ -367,7 +367,7 @@ export class DurableLog implements Log {
     if (!this.#isMarkDue || this.#isDirty) return false
     if (this.#deps.monotonicMs() - this.#lastSyncMs < markAfterIdleMs) return true
     this.#isMarkDue = false
-    if (!this.#fits(markRecordBytes, sectorBytes)) return false
+    if (!this.#fits(syncMarkerRecordBytes, sectorBytes)) return false
     this.#buffer.begin(this.#seed, this.#sequence, this.#place)
     this.#buffer.addSynced()
     this.#writeBatch()
@@ -421,7 +421,7 @@ export class DurableLog implements Log {
         identity: this.#info.identity,
       }
       const path = join(this.#folder, segmentName(info.number, info.firstIndex))
-      const bytes = addSegmentStart(this.#buffer, this.#sequence, info, this.#hardState, this.#snapshot)
+      const bytes = addSegmentHeaderRecords(this.#buffer, this.#sequence, info, this.#hardState, this.#snapshot)
       writeAll(spare.file, bytes, 0)
       spare.file.sync()
       this.#deps.disk.rename(spare.path, path)
@@ -434,7 +434,7 @@ export class DurableLog implements Log {
     } catch (cause) {
       throw this.#fail(`beginning a new segment in ${this.#folder} failed`, cause)
     }
-    this.#seed = checksumSeedOf(this.#info.id)
+    this.#seed = segmentChecksumSeed(this.#info.id)
     this.#offset = this.#buffer.lengthBytes
     this.#sequence = this.#buffer.nextSequence
     this.#place = 0
@@ -462,7 +462,7 @@ export class DurableLog implements Log {
     return this.#place === 0 ? alignToSector(this.#offset) : this.#offset
   }
 
-  #fits(bytes: number, marginBytes = segmentMarginBytes): boolean {
+  #fits(bytes: number, marginBytes = segmentReservedTailBytes): boolean {
     return alignToSector(this.#nextOffset + bytes) + marginBytes <= this.#info.sizeBytes
   }
 
@@ -472,7 +472,7 @@ export class DurableLog implements Log {
       this.#infoBytes +
       Math.max(hardStateRecordBytes(this.#hardState), hardStateRecordBytes(hardState ?? this.#hardState)) +
       snapshotRecordBytes
-    return this.#deps.segmentSizeBytes - alignToSector(startBytes) - segmentMarginBytes - sectorBytes
+    return this.#deps.segmentSizeBytes - alignToSector(startBytes) - segmentReservedTailBytes - sectorBytes
   }
 
   #measureRoom(): { readonly checkedMs: number; readonly freeBytes: number } {

@@ -18,7 +18,7 @@ import {
 import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import type { AsyncDisk, Disk, DiskEntry, DiskFile, OpenMode } from './disk.ts'
 import { errnoOf } from './errors.ts'
-import { lockDirectoryOf } from './node-lock.ts'
+import { lockDataDirectory } from './node-lock.ts'
 
 const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants
 
@@ -106,7 +106,7 @@ export function createNodeDisk(): Disk {
       return bavail * bsize
     },
     lock: (directory) => {
-      const lock = lockDirectoryOf(directory)
+      const lock = lockDataDirectory(directory)
       reserve.hold()
       return {
         release: () => {

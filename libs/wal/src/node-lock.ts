@@ -8,7 +8,7 @@ import { WalError } from './errors.ts'
  *
  * @throws WalError `wal/in-use`, naming the process that holds the lock
  */
-export function lockDirectoryOf(directory: string): DiskLock {
+export function lockDataDirectory(directory: string): DiskLock {
   const lock = lockDirectory(directory)
   if (lock.ok) return lock.value
   const conflict = lock.error

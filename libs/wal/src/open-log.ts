@@ -16,8 +16,8 @@ import {
   snapshotDirectory,
   temporaryLogDirectory,
 } from './layout.ts'
-import { addSegmentStart, DurableLog, type LogDependencies, newSegmentId, writeAll } from './log.ts'
-import type { Log, LogEntry, LogIdentity, Recovered } from './log-port.ts'
+import { addSegmentHeaderRecords, DurableLog, type LogDependencies, newSegmentId, writeAll } from './log.ts'
+import type { Log, LogEntry, LogIdentity, RecoveredLogState } from './log-port.ts'
 import { LogState } from './log-state.ts'
 import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
@@ -61,7 +61,7 @@ export function openLog({
   randomBytes = cryptoRandomBytes,
   monotonicMs = () => performance.now(),
   onSync = () => undefined,
-}: OpenLogOptions): { readonly log: Log; readonly recovered: Recovered } {
+}: OpenLogOptions): { readonly log: Log; readonly recovered: RecoveredLogState } {
   if (segmentSizeBytes < segmentSizeBytesMin || segmentSizeBytes % sectorBytes !== 0) {
     throw new RangeError(
       `segmentSizeBytes: a multiple of ${sectorBytes} from ${segmentSizeBytesMin}, not ${segmentSizeBytes}`,
@@ -81,7 +81,7 @@ export function openLog({
   })
 }
 
-type Opened = { readonly log: Log; readonly recovered: Recovered }
+type Opened = { readonly log: Log; readonly recovered: RecoveredLogState }
 
 function makeDirectory(disk: Disk, directory: string): void {
   const found = disk.stat(directory)
@@ -123,7 +123,7 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   const buffer = new BatchBuffer()
   try {
     fillZeros(first, 0, info.sizeBytes)
-    writeAll(first, addSegmentStart(buffer, 1, info, state.hardState, undefined), 0)
+    writeAll(first, addSegmentHeaderRecords(buffer, 1, info, state.hardState, undefined), 0)
     first.sync()
   } finally {
     first.close()
@@ -228,9 +228,9 @@ function recoverLog(deps: LogDependencies): Opened {
 
 /** Raises the hard state to the snapshot's index and term, since a snapshot is committed state. */
 function advanceToSnapshot(
-  hardState: Recovered['hardState'],
+  hardState: RecoveredLogState['hardState'],
   snapshot: SnapshotPosition | undefined,
-): Recovered['hardState'] {
+): RecoveredLogState['hardState'] {
   if (snapshot === undefined) return hardState
   const commit = Math.max(hardState.commit, snapshot.index)
   return snapshot.term > hardState.term

@@ -126,7 +126,7 @@ export function decodeSnapshotPosition(bytes: Uint8Array): SnapshotPosition | un
 }
 
 /** Encodes a "synced" record, which states that all records before `sequence` are durable. */
-export function encodeSyncedMark(sequence: number): Uint8Array {
+export function encodeFsyncMarkerRecord(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8)
   writeUint64(toDataView(bytes), 0, sequence)
   return bytes

@@ -9,14 +9,14 @@ import type { LogEntry, LogIdentity } from './log-port.ts'
 import { LogState } from './log-state.ts'
 import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefixBytes, readUint64 } from './payload.ts'
 import { headerBytes, type RecordHeader, recordType } from './record.ts'
-import { type SegmentProblem, type SegmentWalk, walkSegment } from './walk.ts'
+import { type SegmentProblem, type SegmentScanResult, walkSegment } from './walk.ts'
 
 export type SegmentScan = {
   readonly name: string
   readonly path: string
   readonly number: number
   readonly sizeBytes: number
-  readonly walk: SegmentWalk
+  readonly walk: SegmentScanResult
   readonly records: number
   /** The highest entry index in the segment, including overwritten entries; 0 if it has none. */
   readonly maxIndex: number
@@ -151,7 +151,7 @@ function takeRecord(
 /** Checks that this segment continues the previous one. */
 function followProblem(
   before: SegmentScan | undefined,
-  walk: SegmentWalk,
+  walk: SegmentScanResult,
   number: number,
   identity: LogIdentity | undefined,
 ): SegmentProblem | undefined {
@@ -174,7 +174,7 @@ function followProblem(
 }
 
 /** The problem at the end of a segment. A torn tail counts as corruption except in the last segment. */
-function endProblem(walk: SegmentWalk, isLast: boolean): SegmentProblem | undefined {
+function endProblem(walk: SegmentScanResult, isLast: boolean): SegmentProblem | undefined {
   const { problem } = walk
   if (problem?.kind !== 'torn' || isLast) return problem
   return { kind: 'corrupt', offset: problem.offset, what: 'a damaged record in a segment that was finished' }

@@ -19,7 +19,7 @@ const partTag = Uint8Array.of(0x50, 0x61, 0x72, 0x74)
 const footerTag = Uint8Array.of(0x46, 0x6f, 0x6f, 0x74)
 
 /** The running totals while the parts of a file are written or read. */
-export type SnapshotTotals = {
+export type SnapshotSizeAndChecksum = {
   /** The header's checksum. It seeds all other checksums, so that parts of two files cannot be mixed. */
   readonly seed: number
   readonly parts: number
@@ -30,7 +30,7 @@ export type SnapshotTotals = {
 
 export function encodeSnapshotHeader(at: SnapshotPosition): {
   readonly bytes: Uint8Array
-  readonly sum: SnapshotTotals
+  readonly sum: SnapshotSizeAndChecksum
 } {
   const bytes = new Uint8Array(snapshotHeaderBytes)
   const view = toDataView(bytes)
@@ -46,8 +46,8 @@ export function encodeSnapshotHeader(at: SnapshotPosition): {
 /** Encodes the header of the next part and returns the updated totals. */
 export function encodePartHeader(
   part: Uint8Array,
-  sum: SnapshotTotals,
-): { readonly bytes: Uint8Array; readonly sum: SnapshotTotals } {
+  sum: SnapshotSizeAndChecksum,
+): { readonly bytes: Uint8Array; readonly sum: SnapshotSizeAndChecksum } {
   const bytes = new Uint8Array(partHeaderBytes)
   const view = toDataView(bytes)
   bytes.set(partTag, 0)
@@ -57,7 +57,7 @@ export function encodePartHeader(
   return { bytes, sum: addPart(part, sum) }
 }
 
-export function encodeFooter(sum: SnapshotTotals): Uint8Array {
+export function encodeFooter(sum: SnapshotSizeAndChecksum): Uint8Array {
   const bytes = new Uint8Array(footerBytes)
   const view = toDataView(bytes)
   bytes.set(footerTag, 0)
@@ -68,7 +68,7 @@ export function encodeFooter(sum: SnapshotTotals): Uint8Array {
   return bytes
 }
 
-const addPart = (part: Uint8Array, sum: SnapshotTotals): SnapshotTotals => ({
+const addPart = (part: Uint8Array, sum: SnapshotSizeAndChecksum): SnapshotSizeAndChecksum => ({
   seed: sum.seed,
   parts: sum.parts + 1,
   contentBytes: sum.contentBytes + part.length,
@@ -76,7 +76,8 @@ const addPart = (part: Uint8Array, sum: SnapshotTotals): SnapshotTotals => ({
 })
 
 /** The checksum of a part's header. Its seed includes the part number, so a misplaced part is detected. */
-const partSeal = (header: Uint8Array, sum: SnapshotTotals): number => crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
+const partSeal = (header: Uint8Array, sum: SnapshotSizeAndChecksum): number =>
+  crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
 /** A byte range that the reader requests. The answer is shorter at the end of the file. */
 export type ReadRequest = { readonly position: number; readonly lengthBytes: number }
@@ -112,7 +113,7 @@ export function* readSnapshotFile(): Generator<SnapshotReaderStep, SnapshotVerif
   }
   const [index, term] = [readUint64(view, 8), readUint64(view, 16)]
   if (index === undefined || term === undefined) return damaged(8, 'index or term beyond 2^53')
-  let sum: SnapshotTotals = { seed, parts: 0, contentBytes: 0, checksum: seed }
+  let sum: SnapshotSizeAndChecksum = { seed, parts: 0, contentBytes: 0, checksum: seed }
   for (let position = snapshotHeaderBytes; ; ) {
     const next = yield { kind: 'read', position, lengthBytes: footerBytes }
     if (footerTag.every((byte, at) => next[at] === byte)) {

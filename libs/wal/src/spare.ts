@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import type { Disk, DiskFile } from './disk.ts'
 import { cleanUpIgnoringErrors } from './errors.ts'
-import { spareName, temporarySpareName } from './layout.ts'
+import { spareSegmentFileName, spareSegmentTempFileName } from './layout.ts'
 import { readFormatVersion } from './record.ts'
 
 const sliceBytes = 1024 * 1024
@@ -106,11 +106,11 @@ export class SpareSegment {
   }
 
   get #path(): string {
-    return join(this.#folder, spareName)
+    return join(this.#folder, spareSegmentFileName)
   }
 
   get #fillingPath(): string {
-    return join(this.#folder, temporarySpareName)
+    return join(this.#folder, spareSegmentTempFileName)
   }
 
   #giveUp(): void {

@@ -34,7 +34,7 @@ export type SegmentProblem =
   | { readonly kind: 'newer-version'; readonly offset: number; readonly what: string }
   | { readonly kind: 'not-a-log'; readonly offset: number; readonly what: string }
 
-export type SegmentWalk = {
+export type SegmentScanResult = {
   /** Undefined when the first record cannot be read. */
   readonly info: SegmentInfo | undefined
   readonly firstSequence: number
@@ -48,7 +48,7 @@ export type SegmentWalk = {
 }
 
 /** The checksum seed for all records of a segment except the first, which uses 0. */
-export const checksumSeedOf = (segmentId: string): number => crc32(Buffer.from(segmentId, 'hex'), 0, 8, 0)
+export const segmentChecksumSeed = (segmentId: string): number => crc32(Buffer.from(segmentId, 'hex'), 0, 8, 0)
 
 /**
  * Scans a segment.
@@ -59,7 +59,7 @@ export const checksumSeedOf = (segmentId: string): number => crc32(Buffer.from(s
 export function walkSegment(
   bytes: Buffer,
   take: (header: RecordHeader, at: number) => string | undefined,
-): SegmentWalk {
+): SegmentScanResult {
   const view = toDataView(bytes)
   const first = readHeader(bytes, view, 0, 0)
   const info =
@@ -67,7 +67,7 @@ export function walkSegment(
       ? decodeSegmentInfo(bytes.subarray(headerBytes, headerBytes + first.payloadBytes))
       : undefined
   if (first === undefined || info === undefined) return unreadable(classifyStart(bytes))
-  const seed = checksumSeedOf(info.id)
+  const seed = segmentChecksumSeed(info.id)
   const firstSequence = first.sequence
   let [sequence, at] = [firstSequence, 0]
   let [batchSequence, batchAt, flushOffset, lastType] = [firstSequence, 0, 0, 0]
@@ -116,7 +116,7 @@ export function walkSegment(
   }
 }
 
-function unreadable(problem: SegmentProblem): SegmentWalk {
+function unreadable(problem: SegmentProblem): SegmentScanResult {
   return { info: undefined, firstSequence: 0, nextSequence: 0, endOffset: 0, flushOffset: 0, lastType: 0, problem }
 }
 

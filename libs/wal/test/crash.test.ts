@@ -1,11 +1,11 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 
 import {
-  allSurvives,
   createMemoryDisk,
+  dropAllUnsyncedWrites,
+  keepAllUnsyncedWrites,
   type MemoryDisk,
-  nothingSurvives,
-  type Survival,
+  type PowerCutSurvivalPolicy,
 } from '@cluster/testing/memory-disk'
 import type { Log } from '@cluster/wal'
 import { expect, it } from 'vitest'
@@ -73,19 +73,19 @@ async function history(disk: MemoryDisk, model: Model): Promise<void> {
 }
 
 /** Every way in which one unflushed write or name may be lost while the others are there, or there while they are lost. */
-function* survivals(disk: MemoryDisk, stepBytes: number): Generator<Survival> {
-  yield allSurvives
-  yield nothingSurvives
+function* survivals(disk: MemoryDisk, stepBytes: number): Generator<PowerCutSurvivalPolicy> {
+  yield keepAllUnsyncedWrites
+  yield dropAllUnsyncedWrites
   for (const number of disk.unsyncedNames.keys()) {
-    yield { ...allSurvives, ofName: (_, at) => at !== number }
-    yield { ...nothingSurvives, ofName: (_, at) => at === number }
-    yield { ...allSurvives, ofName: (_, at) => at < number }
+    yield { ...keepAllUnsyncedWrites, ofName: (_, at) => at !== number }
+    yield { ...dropAllUnsyncedWrites, ofName: (_, at) => at === number }
+    yield { ...keepAllUnsyncedWrites, ofName: (_, at) => at < number }
   }
   for (const [number, { lengthBytes }] of disk.unsyncedWrites.entries()) {
-    yield { ...allSurvives, ofWrite: (write, at) => (at === number ? [] : [[0, write.lengthBytes]]) }
+    yield { ...keepAllUnsyncedWrites, ofWrite: (write, at) => (at === number ? [] : [[0, write.lengthBytes]]) }
     const step = Math.max(stepBytes, lengthBytes > 1000 ? 512 : 0)
     for (let cut = step; cut < lengthBytes; cut += step) {
-      const torn = (ranges: readonly (readonly [number, number])[]): Survival => ({
+      const torn = (ranges: readonly (readonly [number, number])[]): PowerCutSurvivalPolicy => ({
         ofName: () => true,
         ofWrite: (write, at) => (at === number ? ranges : [[0, write.lengthBytes]]),
       })
@@ -151,7 +151,7 @@ it('a power cut during the recovery from a power cut loses nothing either', asyn
   for (let number = 40; ; number += 19) {
     const run = await runUntil(number)
     if (run.isDone) break
-    for (const survival of [allSurvives, tornInHalf]) {
+    for (const survival of [keepAllUnsyncedWrites, tornInHalf]) {
       for (let second = 1, isOpen = false; !isOpen; second++) {
         const disk = run.disk.crash(survival)
         disk.onOperation = (operation) => (operation.number === second ? { kind: 'power-cut' } : undefined)
@@ -170,7 +170,10 @@ it('a power cut during the recovery from a power cut loses nothing either', asyn
   expect(crashes).toBeGreaterThan(200)
 })
 
-const tornInHalf: Survival = { ofName: () => true, ofWrite: ({ lengthBytes }) => [[lengthBytes >> 1, lengthBytes]] }
+const tornInHalf: PowerCutSurvivalPolicy = {
+  ofName: () => true,
+  ofWrite: ({ lengthBytes }) => [[lengthBytes >> 1, lengthBytes]],
+}
 
 it.each(['write', 'sync', 'rename', 'sync-directory', 'create'] as const)(
   'a %s that fails at any time ends the log, and what was acknowledged is there after the next start',
@@ -193,7 +196,7 @@ it.each(['write', 'sync', 'rename', 'sync-directory', 'create'] as const)(
       const process = disk.fork()
       const seen = reopen(process, { segmentSizeBytes: 4096 })
       expect(model.complaint(seen)).toBeUndefined()
-      const { warnings: _, ...after } = reopen(process.crash(nothingSurvives), { segmentSizeBytes: 4096 })
+      const { warnings: _, ...after } = reopen(process.crash(dropAllUnsyncedWrites), { segmentSizeBytes: 4096 })
       const { warnings: __, ...before } = seen
       expect(after).toEqual(before)
     }

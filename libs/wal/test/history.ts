@@ -2,7 +2,7 @@
 
 import type { MemoryDisk } from '@cluster/testing/memory-disk'
 import { createMemoryDisk } from '@cluster/testing/memory-disk'
-import type { Disk, HardState, Log, LogEntry, LogIdentity, Recovered, Snapshots } from '@cluster/wal'
+import type { Disk, HardState, Log, LogEntry, LogIdentity, RecoveredLogState, Snapshots } from '@cluster/wal'
 import { openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 
 export const identity: LogIdentity = { clusterId: 'cdf818194e3a8c32', memberId: '8e9e05c52164694d', extra: '{"v":1}' }
@@ -31,7 +31,10 @@ function steppingClock(): () => number {
 
 const idsOf = new WeakMap<Disk, (count: number) => Uint8Array>()
 
-export function open(disk: Disk, options: OpenOptions = {}): { readonly log: Log; readonly recovered: Recovered } {
+export function open(
+  disk: Disk,
+  options: OpenOptions = {},
+): { readonly log: Log; readonly recovered: RecoveredLogState } {
   const randomBytes = idsOf.get(disk) ?? countingBytes()
   idsOf.set(disk, randomBytes)
   return openLog({ disk, directory, identity, segmentSizeBytes, randomBytes, monotonicMs: steppingClock(), ...options })
@@ -68,7 +71,7 @@ export type Content = {
   readonly entries: readonly string[]
 }
 
-export const contentOf = (recovered: Recovered): Content => ({
+export const contentOf = (recovered: RecoveredLogState): Content => ({
   hardState: recovered.hardState,
   snapshotIndex: recovered.snapshot?.index ?? 0,
   entries: [...recovered.entries].map(textOf),

@@ -1,6 +1,6 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
 
-import { createMemoryDisk, nothingSurvives } from '@cluster/testing/memory-disk'
+import { createMemoryDisk, dropAllUnsyncedWrites } from '@cluster/testing/memory-disk'
 import { inspectLog, openLog } from '@cluster/wal'
 import { describe, expect, it } from 'vitest'
 import {
@@ -337,7 +337,7 @@ describe('segments', () => {
     disk.onOperation = () => undefined
     log.close()
     open(disk)
-    expect(reopen(disk.crash(nothingSurvives)).warnings).toEqual([])
+    expect(reopen(disk.crash(dropAllUnsyncedWrites)).warnings).toEqual([])
   })
   it('§6.11 keep what is asked to be kept', async () => {
     const { disk, log } = logOf(60)
@@ -588,6 +588,6 @@ it('§8.4 a name that a killed process has not flushed is durable before the nex
     const { log } = open(next)
     log.append({ entries: [entry(log.lastIndex + 1, 1, 'x')] })
     log.sync()
-    expect([last, open(next.crash(nothingSurvives)).log.lastIndex]).toEqual([last, log.lastIndex])
+    expect([last, open(next.crash(dropAllUnsyncedWrites)).log.lastIndex]).toEqual([last, log.lastIndex])
   }
 })

@@ -74,9 +74,9 @@ async function bundleHolder(): Promise<string> {
   const result = await build({
     stdin: {
       contents: `
-        import { lockDirectoryOf } from './src/node-lock.ts'
+        import { lockDataDirectory } from './src/node-lock.ts'
         try {
-          lockDirectoryOf(process.argv[2])
+          lockDataDirectory(process.argv[2])
           console.log('held')
           setInterval(() => undefined, 1000)
         } catch (error) {

@@ -5,11 +5,11 @@ import { createGrpcClient } from '@cluster/grpc'
 import {
   createHttpClient,
   fetchServerCertificates,
-  openFrames,
+  openFrameStream,
   type PeerTls,
   serve,
   serveExchanges,
-  serveFrames,
+  serveFrameStreams,
   textResponse,
 } from '@cluster/http'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
@@ -43,9 +43,9 @@ describe.each([
       serveExchanges((exchange) => exchange.respond(200, '', 'in'), { ...local, tls, log }),
   ],
   [
-    'serveFrames, as between members of kvd',
+    'serveFrameStreams, as between members of kvd',
     (tls: PeerTls, log: Logger) =>
-      serveFrames({
+      serveFrameStreams({
         ...local,
         ...{ tls, log, protocol: 'test', frameBytesMax: 1024 },
         receive: () => ({ kind: 'refuse', status: 404, reason: 'nothing here' }),
@@ -114,7 +114,7 @@ describe.each([
   [
     'the client for streams between members',
     (url: string, tls: PeerTls) =>
-      openFrames({ url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose: ignore }),
+      openFrameStream({ url, tls, protocol: 'test', headers: {}, timeoutMs: 60_000, onClose: ignore }),
   ],
   [
     'the client for gRPC, as for the v3 API',
@@ -177,11 +177,17 @@ it('a client refuses a second handshake, in which the server could show another 
 
 it('a stream between members that believe everybody survives an endless purpose', async () => {
   const stream = { protocol: 'test', tls: { ...withEndlessPurpose.stranger, insecureSkipVerify: true } }
-  await using listener = await serveFrames({
+  await using listener = await serveFrameStreams({
     ...{ ...local, ...stream, frameBytesMax: 1024, answer: () => undefined },
     receive: () => ({ kind: 'accept', onFrame: ignore, onClose: ignore }),
   })
-  const opened = await openFrames({ ...stream, url: listener.url, headers: {}, timeoutMs: 60_000, onClose: ignore })
+  const opened = await openFrameStream({
+    ...stream,
+    url: listener.url,
+    headers: {},
+    timeoutMs: 60_000,
+    onClose: ignore,
+  })
   expect(opened.kind).toBe('open')
 })
 

@@ -12,8 +12,8 @@ import {
   createIntermediate,
   createKey,
   createRevocationList,
-  type Purpose,
   renderKey,
+  type TlsKeyPurpose,
 } from '@cluster/pki'
 import {
   type AnyCertificate,
@@ -44,21 +44,21 @@ export const trusted = { ca: root.certificate.pem, crl: lists.map(({ pem }) => p
 
 type Shown = { readonly chain: readonly Certificate[]; readonly key?: KeyObject | undefined }
 
-const rights = (purpose: Purpose): readonly Buffer[] => [
+const rights = (purpose: TlsKeyPurpose): readonly Buffer[] => [
   extension.basicConstraints(undefined),
   extension.keyUsage(['digitalSignature']),
   extension.extKeyUsage([purpose]),
   anyNames('127.0.0.1', 'localhost'),
 ]
-const leaf = (purpose: Purpose, change: Partial<AnyCertificate> = {}): Shown => ({
+const leaf = (purpose: TlsKeyPurpose, change: Partial<AnyCertificate> = {}): Shown => ({
   chain: [anyCertificate({ key, issuer: middle, extensions: rights(purpose), now, ...change }), middle.certificate],
   key: change.key,
 })
-const leafWith = (purpose: Purpose, index: number, ...extensions: readonly Buffer[]): Shown =>
+const leafWith = (purpose: TlsKeyPurpose, index: number, ...extensions: readonly Buffer[]): Shown =>
   leaf(purpose, { extensions: rights(purpose).toSpliced(index, 1, ...extensions) })
 /** A leaf of an authority under the root that is wrong in one thing. */
 const below = (
-  purpose: Purpose,
+  purpose: TlsKeyPurpose,
   extensions: readonly Buffer[],
   change: Partial<AnyCertificate> = {},
   ofLeaf: Partial<AnyCertificate> = {},
@@ -72,7 +72,7 @@ export const pair = ({ chain, key: own = key }: Shown) => ({
   cert: chain.map(({ pem }) => pem).join(''),
   key: renderKey(own),
 })
-const other = (purpose: Purpose): Purpose => (purpose === 'server' ? 'client' : 'server')
+const other = (purpose: TlsKeyPurpose): TlsKeyPurpose => (purpose === 'server' ? 'client' : 'server')
 
 /** Good certificates. */
 export const ours = {
@@ -82,7 +82,7 @@ export const ours = {
 }
 
 /** A leaf below so many authorities, the first of which the root has issued. */
-function deep(purpose: Purpose, count: number): Shown {
+function deep(purpose: TlsKeyPurpose, count: number): Shown {
   const chain: Certificate[] = []
   let issuer: AnyCertificate['issuer'] = root
   for (let level = 0; level < count; level += 1) {
@@ -122,14 +122,14 @@ export const withEndlessPurpose = {
 }
 
 /** TLS 1.3 has no signature for this key, so it cannot even be shown there. */
-export const withP224 = (side: Purpose): NodeTls => ({
+export const withP224 = (side: TlsKeyPurpose): NodeTls => ({
   ...pair(leaf(side, { key: p224Key })),
   maxVersion: 'TLSv1.2',
   ecdhCurve: 'P-256:P-224',
 })
 
 /** For both sides: what is shown, the reason in the log of a listener, and what a client says. */
-export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: Purpose) => Shown][] = [
+export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: TlsKeyPurpose) => Shown][] = [
   ['expired', 'expired client certificate', /expired/i, (side) => leaf(side, { from: -30, until: -1 })],
   [
     'not yet valid',

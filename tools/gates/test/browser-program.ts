@@ -1,12 +1,12 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
 
 import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
-import { fetchFleet } from '@cluster/fleet-api/browser'
-import { consequencesOf, createSnapshot } from '@cluster/fleet-ops'
+import { createFetchFleetClient } from '@cluster/fleet-api/browser'
+import { createSnapshot, predictPlacementImpact } from '@cluster/fleet-ops'
 import { createStore } from '@cluster/kv-store/v2'
-import { byteStringOf, textOf } from '@cluster/prelude'
+import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
-import { createPlanner, explain, loseMachines, planCluster, unitFromText } from '@cluster/scheduler'
+import { createPlanner, explain, machineLossChanges, planCluster, unitFromText } from '@cluster/scheduler'
 import { createManualClock, createModelKv, createTestCluster } from '@cluster/testing'
 import { decodeBytes, hashOptions, parseUnitFile, readOptions, renderUnitFile } from '@cluster/unit-file'
 
@@ -21,8 +21,8 @@ export async function program() {
     [{ name: 'a.service', options: [], targetState: 'launched', machineId: 'm1' }],
     state.machines,
   )
-  const loss = consequencesOf(createPlanner(picture.state), { changes: loseMachines(['m1']) }, picture)
-  const fleet = fetchFleet({ fetch: async () => new Response('{"machines":[{"id":"m1"}]}') })
+  const loss = predictPlacementImpact(createPlanner(picture.state), { changes: machineLossChanges(['m1']) }, picture)
+  const fleet = createFetchFleetClient({ fetch: async () => new Response('{"machines":[{"id":"m1"}]}') })
   const kv = createModelKv({ clock: createManualClock() })
   const put = await kv.put('/greeting', 'hello', {})
   const store = createStore()
@@ -54,7 +54,7 @@ export async function program() {
     moves: loss.moves,
     machines: await fleet.listMachines(),
     put: put.ok,
-    stored: [applied.kind, textOf(store.valueOf('/1/greeting') ?? '')],
+    stored: [applied.kind, decodeUtf8ByteString(store.valueOf('/1/greeting') ?? '')],
     decision: decide(ann, { kind: 'key', key: '/a/b', isWrite: false, isRecursive: false }, rules).kind,
     committed,
     failover: await failover(),

@@ -3,7 +3,7 @@
  * Ctrl-C. `--etcd` takes Debian's etcd for its store instead of ours, without certificates.
  */
 import { once } from 'node:events'
-import { exitCodes, ioOf, isInterruption, printError } from '@cluster/cli'
+import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
 import { demonstrate, tryNext } from './demo.ts'
 import { ownerOf, takeDown } from './lab.ts'
 import { labNames } from './names.ts'
@@ -11,7 +11,7 @@ import { streamProgress } from './progress.ts'
 import { programs } from './repository.ts'
 import { storeKind } from './store-program.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const cutsPower = process.argv.includes('--exit')
 const interrupted = new AbortController()
 process.once('SIGINT', () => interrupted.abort())

@@ -2,7 +2,7 @@
  * The demonstration behind `npm start`: runs the units of examples/ on three machines, and prints the commands and
  * their output. All output is real: unit states, HTTP answers and keys from the store.
  */
-import { type Io, type Paint, paintFor } from '@cluster/cli'
+import { createTerminalColors, type Io, type TerminalColors } from '@cluster/cli'
 import type { CommandResult } from './command.ts'
 import { LabError } from './errors.ts'
 import { indented, seconds } from './terminal-lines.ts'
@@ -55,7 +55,7 @@ export type DemoOptions = { readonly io: Io; readonly signal: AbortSignal }
 type Telling<Machine extends StageMachine> = {
   readonly stage: DemoStage<Machine>
   readonly signal: AbortSignal
-  readonly paint: Paint
+  readonly paint: TerminalColors
   readonly say: (text?: string) => void
   readonly heading: (text: string) => void
   /** Types a command on a machine, the first unless given, and shows what it prints, once that `isReady`. */
@@ -64,7 +64,7 @@ type Telling<Machine extends StageMachine> = {
 
 /** A line that opens a chapter. */
 export const sayHeading = (io: Io, text: string): void => {
-  io.stdout.write(`\n${paintFor(io.stdout, io.env).bold(`== ${text}`)}\n`)
+  io.stdout.write(`\n${createTerminalColors(io.stdout, io.env).bold(`== ${text}`)}\n`)
 }
 
 /**
@@ -76,7 +76,7 @@ export async function tellStory<Machine extends StageMachine>(
   stage: DemoStage<Machine>,
   { io, signal, losesMachine }: DemoOptions & { readonly losesMachine: boolean },
 ): Promise<void> {
-  const paint = paintFor(io.stdout, io.env)
+  const paint = createTerminalColors(io.stdout, io.env)
   const say = (text = ''): void => io.stdout.write(`${text}\n`)
   const telling: Telling<Machine> = {
     stage,
@@ -201,7 +201,7 @@ function sayFigures<M extends StageMachine>(
 function typist<M extends StageMachine>(
   stage: DemoStage<M>,
   io: Io,
-  paint: Paint,
+  paint: TerminalColors,
   signal: AbortSignal,
 ): Telling<M>['type'] {
   const [first] = stage.machines

@@ -3,13 +3,13 @@
  * `--machine FOLDER lose|return NAME` is what `machine` in a cluster's bin/ calls.
  */
 import { once } from 'node:events'
-import { exitCodes, ioOf, isInterruption, printError } from '@cluster/cli'
+import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
 import { LabError } from './errors.ts'
 import { loseMachine, makeLocalFolder, openLocal, returnMachine, takeDownLocal } from './local-cluster.ts'
 import { demonstrateLocally, tryLocally } from './local-demo.ts'
 import { programs } from './repository.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const interrupted = new AbortController()
 const [, , ...words] = process.argv
 process.exitCode = words[0] === '--machine' ? await runMachine(words.slice(1)) : await runDemo(words.includes('--exit'))

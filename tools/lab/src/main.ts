@@ -1,6 +1,6 @@
 /** `npm run lab -- …`: wiring only. */
 import { rm } from 'node:fs/promises'
-import { ioOf, runCommandLine } from '@cluster/cli'
+import { createProcessIo, runCommandLine } from '@cluster/cli'
 import { hostCgroups } from './cgroups.ts'
 import { bringUpCluster } from './cluster.ts'
 import { labCommandLine, spelledOut } from './command-line.ts'
@@ -12,7 +12,7 @@ import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
 import { cacheFolder, ensureRoot } from './root.ts'
 
-const io = ioOf(process)
+const io = createProcessIo(process)
 const progress = streamProgress(process.stderr)
 
 process.exitCode = await runCommandLine(labCommandLine, spelledOut(process.argv.slice(2)), io, () => {

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { declaration as fleetd } from '@cluster/fleetd/config'
+import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { type Architecture, npmNames, withoutSymbols } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { renderFleetConf } from './fleet-conf.ts'

@@ -1,5 +1,5 @@
 /** Manual pages from the declarations that `--help` is made of. Format: man(7). */
-import { type CommandLine, type Flag, flagName, flagRows, type LoadedCommand, loadAllCommands } from '@cluster/cli'
+import { type CommandLine, type Flag, flagHelpRows, flagName, type LoadedCommand, loadAllCommands } from '@cluster/cli'
 
 export type ManPage = {
   readonly name: string
@@ -39,7 +39,7 @@ export async function commandLinePage<Context>(
     sections: [
       ['examples', items(line.examples.map((example) => [example.line, example.about]))],
       ['commands', shown.map(describeCommand).join('\n')],
-      ['global flags', items(flagRows(line.flags))],
+      ['global flags', items(flagHelpRows(line.flags))],
       [
         'environment',
         `Each global flag \\-\\-some\\-flag is also the variable ${environmentPrefix}SOME_FLAG; the flag wins.`,
@@ -66,7 +66,7 @@ function describeCommand<Context>(command: LoadedCommand<Context>): string {
   const { name, summary, description = '', examples = [] } = command
   const { usage = '', flags = {} } = 'subcommands' in command ? { usage: 'COMMAND' } : command
   const paragraphs = [`${summary}.`, ...description.split('\n').filter((line) => line !== '')]
-  const inner = [items(flagRows(flags)), items(examples.map(({ line, about }) => [line, about]))]
+  const inner = [items(flagHelpRows(flags)), items(examples.map(({ line, about }) => [line, about]))]
   return [
     `.SS ${escaped(`${name} ${usage}`.trimEnd())}`,
     paragraphs.map(escaped).join('\n'),

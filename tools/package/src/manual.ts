@@ -1,17 +1,17 @@
 /** The manual pages and completion scripts of all programs, by their place in the package. */
 
 import { cactl } from '@cluster/cactl/command-line'
-import { type CommandLine, completionShells, renderCompletion, variableName } from '@cluster/cli'
-import { flagTexts as cloudinitFlags, summary as cloudinitSummary } from '@cluster/cloudinit/flags'
+import { type CommandLine, completionShells, flagEnvVariableName, renderCompletion } from '@cluster/cli'
+import { flagHelpRows as cloudinitFlags, programSummary as cloudinitSummary } from '@cluster/cloudinit/flags'
 import { commandLine as flanneld } from '@cluster/flanneld/command-line'
 import { flagGroups as flanneldFlags } from '@cluster/flanneld/flags'
 import { fleetctl } from '@cluster/fleetctl/command-line'
-import { declaration as fleetd } from '@cluster/fleetd/config'
+import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { kvctl } from '@cluster/kvctl/command-line'
 import { flagGroups as kvdFlags } from '@cluster/kvd/flags'
 import { commandLinePage, items, type ManPage, optionItems } from './man-page.ts'
 
-const variableWith = (prefix: string) => (flag: string) => `Variable: ${variableName(prefix, flag)}`
+const variableWith = (prefix: string) => (flag: string) => `Variable: ${flagEnvVariableName(prefix, flag)}`
 
 const fleetdPage: ManPage = {
   name: 'fleetd',

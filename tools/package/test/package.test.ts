@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
-import { declaration as fleetd } from '@cluster/fleetd/config'
+import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { blocksOf } from '@cluster/testing/support/guide-blocks'
 import { afterAll, describe, expect, it } from 'vitest'
 import type { Contents } from '../src/contents.ts'

@@ -610,7 +610,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'deadline-unchecked',
     about: 'a leader appends a forwarded write that is past its deadline',
     file: forwarding,
-    find: 'proposalTimeOf(data) >= cutoffMs && ',
+    find: 'proposalTimeFromBytes(data) >= cutoffMs && ',
     replace: '',
   },
   {

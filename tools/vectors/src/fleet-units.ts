@@ -1,5 +1,5 @@
 /** Converts the machines and units of fleet's recorded cases to our planners' types. */
-import type { AgentState, CurrentUnit, Machine, Unit } from '@cluster/scheduler'
+import type { AgentUnitState, CurrentUnit, Machine, Unit } from '@cluster/scheduler'
 import { readUnit } from '@cluster/unit-file'
 import { isRecorded, type RecordedCase, textIn } from './recorded-cases.ts'
 
@@ -41,7 +41,7 @@ export function currentUnits(recorded: unknown): readonly CurrentUnit[] {
   })
 }
 
-function agentState(word: unknown): AgentState {
+function agentState(word: unknown): AgentUnitState {
   if (word === 'inactive' || word === 'loaded' || word === 'launched') return word
   throw new TypeError(`the recorded case has the state ${JSON.stringify(word)}, which no agent has`)
 }

@@ -2,10 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import { booleanFlag, choiceFlag, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
 import { nameArgument } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { type Context, cactlCommand } from '../context.ts'
 import { renderTar } from '../tar.ts'
 
-export const exportFiles = command({
+export const exportCommand = cactlCommand({
   usage: '[--insecure] [NAME]',
   description:
     'Writes a tar archive with certificate and private key; of the authority if you give no name. Servers need --insecure: they cannot ask for a passphrase.',

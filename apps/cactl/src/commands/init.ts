@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { listFlag, stringFlag } from '@cluster/cli'
 import {
   type Authority,
-  authorityOf,
+  authorityFromCertificate,
   createAuthority,
   type NameConstraints,
   PkiError,
@@ -19,9 +19,9 @@ import {
   subjectFlags,
   subjectFromFlags,
 } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { type Context, cactlCommand } from '../context.ts'
 
-export const init = command({
+export const init = cactlCommand({
   usage: '[--cert FILE --key FILE]',
   description:
     'Makes a root certificate and its key. With --cert and --key it takes over one that OpenSSL or cfssl made.',
@@ -74,7 +74,7 @@ async function takeOver({ passphrases }: Context, cert: string, key: string): Pr
     throw new PkiError('pki/not-allowed', `${cert} is not the certificate of an authority`)
   const pem = await readFile(key)
   const opened = await passphrases.open(key, async (passphrase) => readKey(pem, passphrase))
-  return authorityOf(certificate, opened, [certificate, ...above])
+  return authorityFromCertificate(certificate, opened, [certificate, ...above])
 }
 
 /**

@@ -1,11 +1,11 @@
 import { printJson, renderTable } from '@cluster/cli'
-import { type Certificate, describeKey, renderName, roleOf } from '@cluster/pki'
+import { type Certificate, describeKey, readCertificateRole, renderName } from '@cluster/pki'
 import { visibleText } from '@cluster/prelude'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
-import { command } from '../context.ts'
+import { cactlCommand } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'
 
-export const inspect = command({
+export const inspect = cactlCommand({
   usage: 'NAME|FILE|URL',
   description:
     'Shows for whom and for what a certificate is, and until when. Takes a name from the depot, any file, or the address of a server.',
@@ -23,7 +23,7 @@ export const inspect = command({
 
 const factsOf = (certificate: Certificate) => {
   const { subject, issuer, serial, notBefore, notAfter, publicKey, fingerprint, extensions } = certificate
-  const role = roleOf(certificate)
+  const role = readCertificateRole(certificate)
   return {
     subject: renderName(subject),
     issuer: renderName(issuer),

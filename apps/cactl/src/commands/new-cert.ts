@@ -9,9 +9,9 @@ import {
   subjectFlags,
   subjectFromFlags,
 } from '../arguments.ts'
-import { command } from '../context.ts'
+import { cactlCommand } from '../context.ts'
 
-export const newCert = command({
+export const newCert = cactlCommand({
   usage: '[--ip ADDRESS] [--domain NAME] NAME',
   description:
     'Makes a private key and a request for a certificate. Clients can dial the machine by the addresses and domains that you give.',

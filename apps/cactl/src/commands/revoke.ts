@@ -1,9 +1,9 @@
 import { choiceFlag } from '@cluster/cli'
 import { joinPem } from '@cluster/pki'
 import { nameArgument } from '../arguments.ts'
-import { command } from '../context.ts'
+import { cactlCommand } from '../context.ts'
 
-export const revoke = command({
+export const revoke = cactlCommand({
   usage: '[--reason REASON] NAME',
   description:
     'Revokes every certificate that NAME ever got, and makes the revocation list anew. It counts where that list is.',
@@ -32,7 +32,7 @@ export const revoke = command({
   },
 })
 
-export const printRevocationList = command({
+export const printRevocationList = cactlCommand({
   description: 'Makes the revocation list anew and prints it. A list is valid for a week: run this each day.',
   examples: [{ line: 'cactl crl > /etc/kvd/ca.crl', about: 'for servers' }],
   argsMax: 0,

@@ -1,7 +1,7 @@
 import { choiceFlag } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
 import { newCaCommonName } from '../arguments.ts'
-import { type Context, command } from '../context.ts'
+import { type Context, cactlCommand } from '../context.ts'
 
 /** The operator's next steps in each state of a CA rotation. Following them in order keeps all machines connected. */
 const next = {
@@ -11,7 +11,7 @@ const next = {
   signing: 'Copy the new certificates to their machines.\nWhen all have them: cactl rotate-ca --step finish\n',
 } as const
 
-export const rotateAuthority = command({
+export const rotateAuthority = cactlCommand({
   usage: '[--step STEP]',
   description:
     'Replaces the authority in three steps: prepare makes a new one, sign lets it sign all certificates anew, finish forgets the old one. Between them you copy files to your machines; without --step it says which.',

@@ -10,7 +10,7 @@ import {
   signRequest,
 } from '@cluster/pki'
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
-import { command } from '../context.ts'
+import { cactlCommand } from '../context.ts'
 
 /**
  * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
@@ -27,7 +27,7 @@ const signFlags = {
   ...lifetimeFlags,
 }
 
-export const sign = command({
+export const sign = cactlCommand({
   usage: '[--profile PROFILE] NAME',
   description:
     'Makes the certificate that was asked for with new-cert, valid for a year. Members of a store need the profile peer, which is for servers and clients.',

@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises'
 import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
-import { hostOf } from '@cluster/http'
+import { urlHostname } from '@cluster/http'
 import { check, readCertificates } from '@cluster/pki'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
-import { command } from '../context.ts'
+import { cactlCommand } from '../context.ts'
 import { isServerUrl, resolveCertificateChain } from '../named-certificate.ts'
 
-export const verify = command({
+export const verify = cactlCommand({
   usage: '[--name NAME] [--purpose server|client] NAME|FILE|URL',
   description: 'Says everything that is wrong with a certificate, and what to do. Exits with 1 if it must be refused.',
   examples: [
@@ -33,7 +33,7 @@ export const verify = command({
     const findings = check(certificate, {
       authorities: file === '' ? await depot.readTrusted() : readCertificates(await readFile(file)),
       intermediates,
-      name: name !== '' ? name : isServerUrl(word) ? hostOf(word) : undefined,
+      name: name !== '' ? name : isServerUrl(word) ? urlHostname(word) : undefined,
       purpose: purpose ?? (isServerUrl(word) ? 'server' : undefined),
       revocationLists: file === '' ? await depot.readRevocationLists() : undefined,
       now: now(),

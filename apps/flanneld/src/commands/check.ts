@@ -2,21 +2,21 @@
 
 import { type Command, defineCommand, outputFlag, printTable } from '@cluster/cli'
 import * as v from 'valibot'
-import { checkInNetworks } from '../check-in-networks.ts'
-import type { Context } from '../command.ts'
-import { machineFlags } from '../flag-table.ts'
+import { checkPeerInAnyNetwork } from '../check-in-networks.ts'
+import type { FlanneldCommandContext } from '../command.ts'
+import { hostNetworkFlags } from '../flag-table.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ subnet: v.string(), hops: v.array(v.unknown()) })
 
-export const check: Command<Context> = defineCommand({
+export const checkCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[--output FORM] PEER',
   description:
     'PEER is the subnet of a machine, an address in it, or its public address.\n' +
     'Checks lease, link, route, neighbour, forwarding entry, firewall and MTU, in the order in which a packet needs\n' +
     'them. Then checks for a second whether arriving packets are dropped. Exits with 1 if a hop is broken.',
   examples: [{ line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' }],
-  flags: { output: outputFlag, ...machineFlags },
+  flags: { output: outputFlag, ...hostNetworkFlags },
   argsMax: 1,
   run: async (context, invocation) => {
     const { flags, args } = invocation
@@ -28,9 +28,9 @@ export const check: Command<Context> = defineCommand({
     }
     const route = { path: `/v1/check?peer=${encodeURIComponent(peer)}`, shape }
     const answer = await queryDaemonOrStore(context, invocation, route, async (networks) => {
-      const { checkPeerAndDrops, readOverlay } = await import('@cluster/flannel')
-      return checkInNetworks(networks, async (one) =>
-        checkPeerAndDrops(await readOverlay(one, signal), peer, one.kernel, signal),
+      const { checkPeerAndPacketDrops, readOverlay } = await import('@cluster/flannel')
+      return checkPeerInAnyNetwork(networks, async (one) =>
+        checkPeerAndPacketDrops(await readOverlay(one, signal), peer, one.kernel, signal),
       )
     })
     printTable(io, flags.output, {

@@ -5,13 +5,13 @@ import { booleanFlag, type Command, defineCommand, outputFlag, printJson, string
 import { cleanup as cleanUp } from '@cluster/flannel'
 import { silentLogger } from '@cluster/prelude'
 import { isDaemonRunning } from '../ask-daemon.ts'
-import type { Context } from '../command.ts'
+import type { FlanneldCommandContext } from '../command.ts'
 import { connectStore } from '../connect-store.ts'
 import { FlanneldError } from '../errors.ts'
-import { openMachineKernel } from '../machine-kernel.ts'
-import { apiVersionFileOf, subnetFileOf } from '../subnet-file.ts'
+import { openHostKernelAdapter } from '../machine-kernel.ts'
+import { createDiskSubnetFile, createEtcdApiVersionFile } from '../subnet-file.ts'
 
-export const cleanup: Command<Context> = defineCommand({
+export const cleanupCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[--release-lease --public-ip IP]',
   description:
     'Use this when a machine leaves the network. Stop flanneld first: it leaves everything in place when it stops,\n' +
@@ -37,13 +37,13 @@ export const cleanup: Command<Context> = defineCommand({
         hint: 'stop it first: systemctl stop flanneld',
       })
     }
-    const memory = apiVersionFileOf(networks)
+    const memory = createEtcdApiVersionFile(networks)
     await using kv = await connectStore(store, silentLogger, memory)
     const reports = []
     for (const network of networks) {
-      await using kernel = await openMachineKernel({ filter: 'auto' })
+      await using kernel = await openHostKernelAdapter({ filter: 'auto' })
       const options = { ...network, kv, kernel, prefix: store.prefix, releaseLease, publicIp }
-      reports.push(await cleanUp({ ...options, subnetFile: subnetFileOf(network) }, signal))
+      reports.push(await cleanUp({ ...options, subnetFile: createDiskSubnetFile(network) }, signal))
     }
     const [removed, failures] = [reports.flatMap((one) => one.removed), reports.flatMap((one) => one.failures)]
     if (memory !== undefined && failures.length === 0) await rm(memory.path, { force: true })

@@ -7,10 +7,10 @@ import {
   isCompletionShell,
   renderCompletion,
 } from '@cluster/cli'
-import type { Context } from '../command.ts'
+import type { FlanneldCommandContext } from '../command.ts'
 
 /** Builds the `completion` command. The table of all commands is an argument, since importing it would be circular. */
-export const completionCommand = (line: CommandLine<Context>): Command<Context> =>
+export const completionCommand = (line: CommandLine<FlanneldCommandContext>): Command<FlanneldCommandContext> =>
   defineCommand({
     usage: 'bash|zsh|fish',
     description: 'Completes commands and flags.',

@@ -21,17 +21,17 @@ import {
   podmanCreateArguments,
   renderDockerOptions,
   renderNspawnFiles,
-  renderPodmanDefault,
+  renderPodmanDefaultNetwork,
   type SubnetEnv,
 } from '@cluster/subnet'
-import type { Context } from '../command.ts'
+import type { FlanneldCommandContext } from '../command.ts'
 import { FlanneldError } from '../errors.ts'
-import { commandFlags } from '../flag-table.ts'
+import { subcommandFlags } from '../flag-table.ts'
 import { readSubnetFile } from '../subnet-file.ts'
 
 /** The flags of all three commands. `consumer` is the program that reads the output. */
 const containerFlags = (consumer: string) => ({
-  f: stringFlag({ default: commandFlags.subnetFile.default, help: 'Subnet file to read' }),
+  f: stringFlag({ default: subcommandFlags.subnetFile.default, help: 'Subnet file to read' }),
   d: stringFlag({ help: 'Write to this file instead of standard output' }),
   output: { ...outputFlag, help: `Form of the answer: table (as ${consumer} takes it), plain (the same) or json` },
 })
@@ -39,7 +39,7 @@ const containerFlags = (consumer: string) => ({
 type ContainerInvocation = Invocation<ReturnType<typeof containerFlags>>
 
 /** Like mk-docker-opts.sh, falls back to the environment if the subnet file is missing. */
-export const dockerOptions: Command<Context> = defineCommand({
+export const dockerOptionsCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[-f FILE] [-d FILE] [-i] [-c] [-m] [-k KEY]',
   description:
     'Prints what mk-docker-opts.sh of flannel writes. Without -i and -c, prints both forms.\n' +
@@ -69,7 +69,7 @@ export const dockerOptions: Command<Context> = defineCommand({
   },
 })
 
-export const podmanOptions: Command<Context> = defineCommand({
+export const podmanOptionsCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[--default] [-f FILE] [-d FILE]',
   description:
     'Prints the arguments for podman. If flanneld masquerades, podman uses a bridge that must already exist:\n' +
@@ -91,7 +91,7 @@ export const podmanOptions: Command<Context> = defineCommand({
     const { flags } = invocation
     const env = await subnetEnv(context, invocation)
     if (flags.default) {
-      const text = renderPodmanDefault(env)
+      const text = renderPodmanDefaultNetwork(env)
       await give(context, flags, text, () => JSON.parse(text))
       return 0
     }
@@ -101,7 +101,7 @@ export const podmanOptions: Command<Context> = defineCommand({
   },
 })
 
-export const nspawnOptions: Command<Context> = defineCommand({
+export const nspawnOptionsCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[-f FILE] [-d DIRECTORY]',
   description:
     'The files make a bridge with the subnet of this machine and connect every systemd-nspawn@.service container to it.\n' +
@@ -129,7 +129,12 @@ export const nspawnOptions: Command<Context> = defineCommand({
   },
 })
 
-async function give({ io }: Context, flags: ContainerInvocation['flags'], text: string, json: () => unknown) {
+async function give(
+  { io }: FlanneldCommandContext,
+  flags: ContainerInvocation['flags'],
+  text: string,
+  json: () => unknown,
+) {
   const file = flags.d
   if (file !== '') await writeTarget(file, text)
   else if (flags.output === 'json') printJson(io, json())
@@ -148,7 +153,7 @@ async function writeTarget(path: string, text: string): Promise<void> {
  * Selects the subnet file to read. @throws FlanneldError `flanneld/usage` if there are several networks, because a
  * bridge belongs to one
  */
-function fileNamed({ networks }: Context, { flags, given }: ContainerInvocation): string {
+function fileNamed({ networks }: FlanneldCommandContext, { flags, given }: ContainerInvocation): string {
   const [first, ...others] = networks
   if (given.f || first === undefined) return flags.f
   if (others.length === 0) return first.subnetFile
@@ -165,7 +170,7 @@ const missing = (file: string): FlanneldError =>
 const invalid = (file: string, { message, hint }: { readonly message: string; readonly hint: string }): FlanneldError =>
   new FlanneldError('flanneld/subnet-file', `${file}: ${message}`, { hint })
 
-async function subnetEnv(context: Context, invocation: ContainerInvocation): Promise<SubnetEnv> {
+async function subnetEnv(context: FlanneldCommandContext, invocation: ContainerInvocation): Promise<SubnetEnv> {
   const file = fileNamed(context, invocation)
   const text = await readSubnetFile(file)
   if (text === undefined) throw missing(file)

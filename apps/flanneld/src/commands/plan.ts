@@ -2,13 +2,13 @@
 
 import { type Command, defineCommand, outputFlag, printJson } from '@cluster/cli'
 import * as v from 'valibot'
-import type { Context } from '../command.ts'
-import { machineFlags } from '../flag-table.ts'
+import type { FlanneldCommandContext } from '../command.ts'
+import { hostNetworkFlags } from '../flag-table.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ networks: v.array(v.object({ lines: v.array(v.string()), notes: v.array(v.string()) })) })
 
-export const plan: Command<Context> = defineCommand({
+export const planCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[--output FORM]',
   description:
     'Prints the commands that would make the kernel match the leases, or nothing if it does. If no flanneld runs,\n' +
@@ -17,13 +17,13 @@ export const plan: Command<Context> = defineCommand({
     { line: 'flanneld plan', about: 'What has somebody changed by hand?' },
     { line: 'flanneld plan --iface eth1 --ip-masq', about: 'What will the first start do here?' },
   ],
-  flags: { output: outputFlag, ...machineFlags },
+  flags: { output: outputFlag, ...hostNetworkFlags },
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
     const answer = await queryDaemonOrStore(context, invocation, { path: '/v1/plan', shape }, async (networks) => {
-      const { planStart } = await import('@cluster/flannel')
-      return { networks: await Promise.all(networks.map((network) => planStart(network, signal))) }
+      const { planDaemonStart } = await import('@cluster/flannel')
+      return { networks: await Promise.all(networks.map((network) => planDaemonStart(network, signal))) }
     })
 
     if (invocation.flags.output === 'json') {

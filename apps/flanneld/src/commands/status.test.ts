@@ -1,6 +1,6 @@
 import type { FlannelStatus } from '@cluster/flannel'
 import { expect, it } from 'vitest'
-import { statusLines } from './status.ts'
+import { renderStatusSummary } from './status.ts'
 
 const waiting: FlannelStatus = {
   phase: 'waiting-for-config',
@@ -29,7 +29,7 @@ const running: FlannelStatus = {
 }
 
 it('shows the overlay, subnet, link, store and kernel state', () => {
-  expect(statusLines(running)).toEqual([
+  expect(renderStatusSummary(running)).toEqual([
     'overlay     10.5.0.0/16 by udp, ready (running)',
     'subnet      10.5.34.0/24, ends in 23h53m20s, renewed in 22h53m20s',
     'link        eth0 (10.78.0.11, MTU 1500), known as 10.78.0.11',
@@ -43,7 +43,7 @@ it('shows the overlay, subnet, link, store and kernel state', () => {
 })
 
 it('shows placeholders for the fields that are not known yet', () => {
-  expect(statusLines(waiting)).toEqual([
+  expect(renderStatusSummary(waiting)).toEqual([
     'overlay     no configuration yet, not ready (waiting-for-config)',
     'subnet      none yet',
     'link        none',
@@ -56,5 +56,5 @@ it.each([
   [{ subnet: 's', key: 'k' }, 'subnet      s, reserved'],
   [{ subnet: 's', key: 'k', expiresInSeconds: -60 }, 'subnet      s, ended 1m0s ago'],
 ])('shows the remaining time of the lease %j', (lease, line) =>
-  expect(statusLines({ ...running, lease })).toContain(line),
+  expect(renderStatusSummary({ ...running, lease })).toContain(line),
 )

@@ -3,15 +3,15 @@
 import { type Command, defineCommand, outputFlag, printJson, printTable } from '@cluster/cli'
 import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
 import * as v from 'valibot'
-import type { Context } from '../command.ts'
-import { machineFlags } from '../flag-table.ts'
-import { goDuration } from '../flannel-messages.ts'
+import type { FlanneldCommandContext } from '../command.ts'
+import { hostNetworkFlags } from '../flag-table.ts'
+import { formatSecondsAsGoDuration } from '../flannel-messages.ts'
 import { version } from '../version.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ networks: v.array(v.object({ phase: v.string(), peers: v.array(v.unknown()) })) })
 
-export const status: Command<Context> = defineCommand({
+export const statusCommand: Command<FlanneldCommandContext> = defineCommand({
   usage: '[--output FORM]',
   description:
     'Asks the flanneld on this machine. If none runs, reads the store and the kernel.\n' +
@@ -20,7 +20,7 @@ export const status: Command<Context> = defineCommand({
     { line: 'flanneld status', about: 'For a person' },
     { line: 'flanneld status --output json', about: 'For a script' },
   ],
-  flags: { output: outputFlag, ...machineFlags },
+  flags: { output: outputFlag, ...hostNetworkFlags },
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context
@@ -33,7 +33,7 @@ export const status: Command<Context> = defineCommand({
     if (form === 'json') printJson(io, answer)
     else {
       for (const network of answer.networks) {
-        if (form === 'table') io.stdout.write(`${statusLines(network).join('\n')}\n\n`)
+        if (form === 'table') io.stdout.write(`${renderStatusSummary(network).join('\n')}\n\n`)
         printTable(io, form, { heading: peerHeading, rows: network.peers.map(peerRow), json: network.peers })
       }
     }
@@ -42,7 +42,7 @@ export const status: Command<Context> = defineCommand({
 })
 
 /** The summary above the table of peers, one fact per line. */
-export function statusLines(status: FlannelStatus): readonly string[] {
+export function renderStatusSummary(status: FlannelStatus): readonly string[] {
   const { name, network, backend, lease, external, publicIp, device, mtu, store, kernel, drops, problems } = status
   const overlay = [name && `${name}:`, network ?? 'no configuration yet', backend !== undefined && `by ${backend}`]
   const link = external && `${external.device} (${external.interfaceAddress}, MTU ${external.mtu})`
@@ -52,7 +52,7 @@ export function statusLines(status: FlannelStatus): readonly string[] {
     line('subnet', lease === undefined ? 'none yet' : `${lease.subnet}${leaseEnd(lease)}`),
     line('link', link === undefined ? 'none' : `${link}, known as ${publicIp ?? 'nobody'}`),
     ...(mtu === undefined ? [] : [line('containers', `MTU ${mtu}${through}`)]),
-    line('store', store.reachable ? 'answers' : `away for ${goDuration(store.unreachableSeconds ?? 0)}`),
+    line('store', store.reachable ? 'answers' : `away for ${formatSecondsAsGoDuration(store.unreachableSeconds ?? 0)}`),
     line('kernel', kernelText(kernel)),
     ...kernel.failures.map((failure) => line('refused', failure)),
     ...Object.entries(drops ?? {}).flatMap(([reason, count]) =>
@@ -66,13 +66,14 @@ const line = (what: string, text: string): string => `${what.padEnd(12)}${text}`
 
 function leaseEnd({ expiresInSeconds, renewsInSeconds }: NonNullable<FlannelStatus['lease']>): string {
   if (expiresInSeconds === undefined) return ', reserved'
-  if (expiresInSeconds < 0) return `, ended ${goDuration(-expiresInSeconds)} ago`
-  const renewal = renewsInSeconds === undefined ? '' : `, renewed in ${goDuration(renewsInSeconds)}`
-  return `, ends in ${goDuration(expiresInSeconds)}${renewal}`
+  if (expiresInSeconds < 0) return `, ended ${formatSecondsAsGoDuration(-expiresInSeconds)} ago`
+  const renewal = renewsInSeconds === undefined ? '' : `, renewed in ${formatSecondsAsGoDuration(renewsInSeconds)}`
+  return `, ends in ${formatSecondsAsGoDuration(expiresInSeconds)}${renewal}`
 }
 
 function kernelText({ lastLookSeconds, repairs }: FlannelStatus['kernel']): string {
-  const look = lastLookSeconds === undefined ? 'not looked at yet' : `looked at ${goDuration(lastLookSeconds)} ago`
+  const look =
+    lastLookSeconds === undefined ? 'not looked at yet' : `looked at ${formatSecondsAsGoDuration(lastLookSeconds)} ago`
   return `${look}, ${repairs} repairs`
 }
 
@@ -83,6 +84,6 @@ const peerRow = (peer: PeerStatus): readonly string[] => [
   peer.publicIp,
   peer.backendType === '' ? '-' : peer.backendType,
   peer.reason === undefined ? peer.path : `${peer.path}: ${peer.reason}`,
-  `${goDuration(peer.lastSeenSeconds)} ago`,
-  peer.expiresInSeconds === undefined ? 'never' : goDuration(peer.expiresInSeconds),
+  `${formatSecondsAsGoDuration(peer.lastSeenSeconds)} ago`,
+  peer.expiresInSeconds === undefined ? 'never' : formatSecondsAsGoDuration(peer.expiresInSeconds),
 ]

@@ -6,7 +6,7 @@ import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataWarnings } from '@cluster/scheduler'
 
 /** The flags of `fleetctl what-if` that describe the change to simulate. */
-export const questionFlags = {
+export const whatIfScenarioFlags = {
   any: integerFlag({ help: 'Lose every set of N machines: 1, 2 or 3' }),
   by: stringFlag({
     placeholder: 'KEY[=VALUE]',
@@ -16,7 +16,7 @@ export const questionFlags = {
   metadata: listFlag({ placeholder: 'KEY=VALUE', help: 'Metadata of the added machines' }),
 }
 
-type QuestionInvocation = Invocation<typeof questionFlags>
+type QuestionInvocation = Invocation<typeof whatIfScenarioFlags>
 
 /** The kinds of change that `fleetctl what-if` can simulate; its first argument names one. */
 const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
@@ -25,21 +25,21 @@ const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as co
  * The change that `fleetctl what-if` is to simulate, before its machine and unit arguments are looked up in the
  * cluster.
  */
-export type UnresolvedQuestion =
+export type UnresolvedWhatIfArgs =
   | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
 /** A usage error, with an example of valid arguments. */
 type QuestionUsageError = { readonly message: string; readonly example: string }
 
-type Parsed = Result<UnresolvedQuestion, QuestionUsageError>
+type Parsed = Result<UnresolvedWhatIfArgs, QuestionUsageError>
 
 /** Limit of `--any N`: the number of combinations grows as machines to the power of N. */
 const anyMax = 3
 const machinesMax = 10_000
 
 /** Parses the arguments of `fleetctl what-if` into the change to simulate, without contacting the cluster. */
-export function parseQuestion(invocation: QuestionInvocation): Parsed {
+export function parseWhatIfArgs(invocation: QuestionInvocation): Parsed {
   const { args, given } = invocation
   const [word, ...names] = args
   const subject = subjects.find((each) => each === word)

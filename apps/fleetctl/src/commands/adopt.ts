@@ -6,7 +6,7 @@
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import {
   type AdoptionCandidate,
-  describeDrift,
+  describeUnitFileDrift,
   findUnits,
   parseUnitArguments,
   planAdoption,
@@ -17,8 +17,8 @@ import { renderOptions } from '@cluster/unit-file'
 import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager'
 import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printRefusal, printStderr, printUsage } from '../print/messages.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { runWithProgress } from '../print/progress.ts'
 
 const adoptFlags = {
@@ -31,7 +31,7 @@ const adoptFlags = {
   yes: yesFlag,
 }
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[--yes] UNIT... | --all',
   description:
     'First shows what would be taken over, and asks. The services go on running, with the same processes, and stay on\n' +
@@ -53,17 +53,17 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   const machineId = await host.machineId()
   const here = (await readMachines(context)).get(machineId ?? '')
   if (here === undefined)
-    return printRefusal(context, 'This computer is not a machine of the cluster', 'Start fleetd here first.')
+    return printErrorLines(context, 'This computer is not a machine of the cluster', 'Start fleetd here first.')
   const found = await host.readHostUnits(parseUnitArguments(args).map(({ name }) => name))
   if (found.length === 0 && !isAll)
-    return printRefusal(context, `No unit of this computer has a name like ${args.join(' or ')}`)
+    return printErrorLines(context, `No unit of this computer has a name like ${args.join(' or ')}`)
   const related = new Set(found.flatMap(({ name, neededBy }) => [name, ...neededBy]))
   const inCluster = await findUnits(fleet, [...related], signal)
   let exitCode: number = exitCodes.done
   for (const own of found) {
     const known = inCluster.get(own.name)
     if (known === undefined) continue
-    const drift = describeDrift(own, known.options)
+    const drift = describeUnitFileDrift(own, known.options)
     if (drift !== undefined) exitCode = exitCodes.failed
     if (drift !== undefined || !isAll)
       io.stdout.write(`${own.name} ${drift ?? 'is in the cluster, and the same here'}\n`)
@@ -71,7 +71,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   const candidates: AdoptionCandidate[] = []
   for (const [own, checked] of planAdoption(found, inCluster, here.id)) {
     if (typeof checked !== 'string') candidates.push(checked)
-    else if (!isAll) exitCode = printRefusal(context, `${own.name} cannot be taken over: ${checked}`)
+    else if (!isAll) exitCode = printErrorLines(context, `${own.name} cannot be taken over: ${checked}`)
     else if (own.files[0]?.path.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
   }
   if (candidates.length === 0) {
@@ -86,7 +86,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
     'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
   )
   if (!flags.yes && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim()))
-    return printRefusal(context, 'Nothing done')
+    return printErrorLines(context, 'Nothing done')
   for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
   return exitCode
 }

@@ -6,8 +6,8 @@ import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
 import { visibleText } from '@cluster/prelude'
 import type { Context, FleetContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printRefusal, printStderr, printUsage, requireRoute } from '../print/messages.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
 /** The context of a subcommand, with the current access rules. */
 type AuthContext = FleetContext & {
@@ -26,13 +26,13 @@ const subcommand = (
 ) => ({
   name,
   summary,
-  ...fleetCommand({
+  ...defineFleetCommand({
     usage,
     argsMax: usage === undefined ? 0 : undefined,
     flags: outputFlags,
     errorPrefix: `Error with "auth ${name}": `,
     run: async (context, { args: [user, ...others], flags }) => {
-      const rules = await requireRoute('show who may do what', context.fleet.accessRules(context.signal))
+      const rules = await requireSupportedRoute('show who may do what', context.fleet.accessRules(context.signal))
       if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
       const isJson = flags.output === 'json'
       const confirm = (text: string): number => {
@@ -92,7 +92,7 @@ async function revoke(context: AuthContext, user: string, roles: readonly string
   const missing = roles.find((role) => !before?.includes(role))
   // Check that the user exists, not that it has roles: a user may have a token and no role.
   if (before === undefined || missing !== undefined)
-    return printRefusal(context, `Nothing done: ${user} does not have ${missing ?? 'any role'}`)
+    return printErrorLines(context, `Nothing done: ${user} does not have ${missing ?? 'any role'}`)
   const left = roles.length === 0 ? [] : before.filter((role) => !roles.includes(role))
   await context.fleet.setRoles(user, left, context.signal)
   return context.confirm(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)

@@ -4,14 +4,14 @@
  */
 
 import { exitCodes, printJson, wrapText } from '@cluster/cli'
-import type { FleetBrake } from '@cluster/fleet-api'
+import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
 import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
 import { outputFlags } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printUsage, requireRoute } from '../print/messages.ts'
-import { type TextStyle, textStyleFor } from '../print/text-style.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { detectTextStyle, type TextStyle } from '../print/text-style.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[release]',
   description:
     'When several machines vanish at once, it may be the network. Only a third of all units move then; the others\n' +
@@ -27,10 +27,10 @@ export const command = fleetCommand({
     const { io, fleet, signal } = context
     if (others.length > 0 || (word !== 'status' && word !== 'release'))
       return printUsage(context, 'Say nothing, or release', 'brake release')
-    const brake = await requireRoute('show the brake', fleet.brake(signal))
+    const brake = await requireSupportedRoute('show the brake', fleet.brake(signal))
     if (word === 'status') {
       if (flags.output === 'json') printJson(io, brakeJson(brake))
-      else io.stdout.write(renderBrake(brake, textStyleFor(context, 'stdout')))
+      else io.stdout.write(renderBrake(brake, detectTextStyle(context, 'stdout')))
       return exitCodes.done
     }
     const isReleased = (await fleet.releaseBrake(signal)) === 'done' && brake.kind === 'held'
@@ -43,7 +43,7 @@ export const command = fleetCommand({
   },
 })
 
-function renderBrake(brake: FleetBrake, { paint, width }: TextStyle): string {
+function renderBrake(brake: RescheduleBrakeStatus, { paint, width }: TextStyle): string {
   if (brake.kind === 'idle') return 'The brake does not hold.\n'
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,
@@ -53,7 +53,7 @@ function renderBrake(brake: FleetBrake, { paint, width }: TextStyle): string {
 }
 
 /** The rescheduling brake's status for `--output json`. Scripts rely on these keys. */
-function brakeJson(brake: FleetBrake): unknown {
+function brakeJson(brake: RescheduleBrakeStatus): unknown {
   if (brake.kind === 'idle') return { held: false, released: brake.released }
   const { sinceMs, lostMachines, wouldMove, moved, allowed, placedUnits, text, released } = brake
   const since = new Date(sinceMs).toISOString()

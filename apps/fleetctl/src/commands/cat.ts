@@ -3,28 +3,28 @@
 import { exitCodes, printJson } from '@cluster/cli'
 import { didYouMean, findUnits, parseUnitArguments, resolveUnits } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
-import { outputFlags, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printRefusal } from '../print/messages.ts'
+import { outputFlags, unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines } from '../print/messages.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: 'UNIT',
   description: 'The cluster keeps sections and options in order, but no comments and no blank lines.',
   examples: [{ line: 'fleetctl cat hello.service', about: 'What was sent' }],
   flags: outputFlags,
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   quadlet: 'act',
   errorPrefix: ({ args }) => `Error retrieving Unit ${parseUnitArguments(args)[0]?.name}: `,
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     const [argument] = parseUnitArguments(args)
-    if (argument === undefined || args.length > 1) return printRefusal(context, 'One unit file must be provided')
+    if (argument === undefined || args.length > 1) return printErrorLines(context, 'One unit file must be provided')
     const names = (await resolveUnits(context, args, { templates: true })).units.map(({ name }) => name)
     const known = [...(await findUnits(fleet, names, signal)).values()]
     const units = known.map(({ name, options }) => ({ unit: name, text: renderOptions(options), options }))
     const [first] = units
     if (first === undefined)
-      return printRefusal(context, `Unit ${argument.name} not found`, await didYouMean(context, argument))
+      return printErrorLines(context, `Unit ${argument.name} not found`, await didYouMean(context, argument))
     if (flags.output === 'json') printJson(io, units.length === 1 ? first : units)
     else if (units.length === 1) io.stdout.write(first.text)
     else io.stdout.write(units.map(({ unit, text }) => `# ${unit}\n${text}`).join('\n'))

@@ -20,27 +20,27 @@ import { isClusterError } from '@cluster/prelude'
 import { joinCluster, type MachineCertificate, readJoinToken, rotateClusterAuthority } from '@cluster/trust'
 import {
   createClusterAuthority,
-  createMachineRequest,
-  isOfAnotherCluster,
-  machineStorageOf,
+  createFileCredentialStorage,
+  createMachineCsr,
+  isTokenForOtherCluster,
   openClusterAuthority,
   writeMachineCredentials,
 } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
 import {
-  type ClusterFolders,
-  clusterFileFlags,
-  clusterFoldersIn,
-  openLocalAuthority,
-  rootSubcommand,
+  type ClusterPaths,
+  clusterPathFlags,
+  defineRootOnlySubcommand,
+  openLocalClusterCa,
+  resolveClusterPaths,
 } from '../machines/cluster-files.ts'
 import { chooseHostAddress } from '../machines/host-address.ts'
-import { joinStoreMembers } from '../machines/store-members.ts'
+import { joinAndListMembers } from '../machines/store-members.ts'
 import { settingsError } from '../print/messages.ts'
 
 const initFlags = {
-  ...clusterFileFlags,
+  ...clusterPathFlags,
   machineId: stringFlag({ placeholder: 'ID', help: 'If fleetd is told another ID than that in /etc/machine-id' }),
   port: integerFlag({ default: 2379, help: 'The first of three ports: store, its members, machines that join' }),
 }
@@ -48,7 +48,7 @@ const initFlags = {
 const joinFlags = { ...initFlags, store: booleanFlag({ help: 'This machine keeps the store, too' }) }
 
 const rotateFlags = {
-  ...clusterFileFlags,
+  ...clusterPathFlags,
   timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
 }
 
@@ -63,7 +63,7 @@ export const command: CommandGroup<Context> = {
     { line: 'fleetctl cluster join', about: 'Every other machine, with a token from "token create"' },
   ],
   subcommands: [
-    rootSubcommand({
+    defineRootOnlySubcommand({
       name: 'init',
       summary: 'Make this machine the first of a new cluster',
       usage: '[ADDRESS]',
@@ -77,7 +77,7 @@ export const command: CommandGroup<Context> = {
       errorPrefix: 'Error with "cluster init": ',
       run: init,
     }),
-    rootSubcommand({
+    defineRootOnlySubcommand({
       name: 'join',
       summary: 'Let this machine join a cluster',
       usage: '[--store] [ADDRESS]',
@@ -88,7 +88,7 @@ export const command: CommandGroup<Context> = {
       errorPrefix: 'Error with "cluster join": ',
       run: join,
     }),
-    rootSubcommand({
+    defineRootOnlySubcommand({
       name: 'rotate-ca',
       summary: 'Give the cluster a new authority, and each machine a new certificate',
       description: 'Run it on the first machine, while the cluster runs. Needs root.',
@@ -107,7 +107,7 @@ async function readMachine({ host }: Context, flags: FlagValues<typeof initFlags
     const hint = 'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it'
     throw settingsError(`"${machine}" is not the ID of a machine`, hint)
   }
-  return { machine, folders: clusterFoldersIn(flags.dir), conf: await openFleetConf(flags.config) }
+  return { machine, folders: resolveClusterPaths(flags.dir), conf: await openFleetConf(flags.config) }
 }
 
 const nothingChanged = (message: string, remedy: string) => settingsError(message, `nothing was changed; ${remedy}`)
@@ -123,7 +123,7 @@ function urlsAt(address: string, firstPort: number) {
 }
 
 /** Enables the audit log, unless fleet.conf sets `audit_log` already. */
-const auditLogOf = (conf: FleetConf, { auditLog }: ClusterFolders) =>
+const auditLogOf = (conf: FleetConf, { auditLog }: ClusterPaths) =>
   conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
@@ -133,7 +133,7 @@ async function refuseOtherStore({ runProgram, signal }: Context, path: string, c
   const taken = writtenKeys.find((key) => conf.get(key) !== undefined)
   if (taken !== undefined)
     throw settingsError(`${path} sets ${taken} already`, 'remove that line, and try again; nothing was changed')
-  if (path !== clusterFileFlags.config.default) return
+  if (path !== clusterPathFlags.config.default) return
   if ((await runProgram(['systemctl', '--quiet', 'is-active', 'fleetd.service'], signal)) !== 0) return
   throw nothingChanged(
     'fleetd runs already, and would go on with the store that it has',
@@ -148,7 +148,7 @@ async function init(context: Context, { flags, args: [given] }: Invocation<typeo
   await refuseOtherStore(context, flags.config, conf)
   const address = await chooseHostAddress(given ?? conf.get('public_ip'))
   const { client, peer, joins } = urlsAt(address, flags.port)
-  const { request } = await createMachineRequest(machine, folders)
+  const { request } = await createMachineCsr(machine, folders)
   const authority = await createClusterAuthority(folders.authority).catch((error: unknown) => {
     if (!isClusterError(error, 'pki/exists')) throw error
     return openClusterAuthority(folders.authority)
@@ -198,7 +198,7 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
       'this token is not for machines that keep the store',
       'make one with "fleetctl token create --store"',
     )
-  if (hasJoined && (await isOfAnotherCluster(folders, token, context.clock.nowMs())))
+  if (hasJoined && (await isTokenForOtherCluster(folders, token, context.clock.nowMs())))
     throw nothingChanged(
       `this machine is in another cluster than ${token.url}, or the token is from before "cluster rotate-ca"`,
       `try a new token first. Only one machine runs "cluster init". ${toBeginAnew}`,
@@ -209,7 +209,7 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
       'this machine has the authority of the cluster',
       'paste the line on the machine that is to join',
     )
-  const { keyText, request } = await createMachineRequest(machine, folders)
+  const { keyText, request } = await createMachineCsr(machine, folders)
   const joined = await joinCluster(token, { machine, request }, address)
   await writeMachineCredentials(folders, joined)
   if (hasJoined && keepsStore === keptStore) {
@@ -218,7 +218,7 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
   }
   const tls = { ca: joined.authorities, crl: joined.revoked, cert: joined.certificate, key: keyText }
   const { client, peer } = urlsAt(joined.address, flags.port)
-  const { peerUrls, clientUrls } = await joinStoreMembers(joined.store[0], tls, keepsStore ? peer : undefined)
+  const { peerUrls, clientUrls } = await joinAndListMembers(joined.store[0], tls, keepsStore ? peer : undefined)
   await conf.set({
     trust_dir: folders.trust,
     ...auditLogOf(conf, folders),
@@ -244,9 +244,9 @@ const rotationSteps = { prepare: 'Machines learn the new authority.', sign: 'Mac
 
 /** Creates a new CA, and waits while fleetd distributes it to all machines. */
 async function rotateCa({ io, clock, signal }: Context, { flags }: Invocation<typeof rotateFlags>): Promise<number> {
-  const folders = clusterFoldersIn(flags.dir)
-  const options = { storage: machineStorageOf(folders), timeoutMs: flags.timeout * 1000, clock, signal }
-  for await (const event of rotateClusterAuthority(await openLocalAuthority(folders), options)) {
+  const folders = resolveClusterPaths(flags.dir)
+  const options = { storage: createFileCredentialStorage(folders), timeoutMs: flags.timeout * 1000, clock, signal }
+  for await (const event of rotateClusterAuthority(await openLocalClusterCa(folders), options)) {
     if (event.kind === 'step') io.stderr.write(`${rotationSteps[event.step]}\n`)
     else if (event.kind === 'finished') {
       io.stdout.write(`The cluster has a new authority, for these machines:\n${renderMachines(event.machines)}`)

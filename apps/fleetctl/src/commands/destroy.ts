@@ -5,22 +5,22 @@
 
 import { exitCodes, outputFlag } from '@cluster/cli'
 import {
-  findStates,
+  findUnitStates,
   findUnitsToDestroy,
   isActive,
   type RemovalOptions,
-  reasonLines,
+  renderFailureReasons,
   resolveUnits,
   waitForRemoval,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
-import { unitsCommand } from '../fleet-command.ts'
+import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
-import { collectResults, printNotFound } from '../print/results.ts'
+import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
 
-export const command = unitsCommand({
+export const command = defineUnitsCommand({
   usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
   description: 'Waits until the machines have stopped them. Local files stay.',
   examples: [
@@ -33,10 +33,10 @@ export const command = unitsCommand({
     const named = await resolveUnits(context, args, { templates: true })
     const names = named.units.map(({ name }) => name)
     const known = await findUnitsToDestroy(fleet, names, signal)
-    const statesBefore = flags.noBlock ? [] : await findStates(fleet, [...known.keys()], signal)
-    using results = collectResults(io, flags.output)
+    const statesBefore = flags.noBlock ? [] : await findUnitStates(fleet, [...known.keys()], signal)
+    using results = createUnitResultCollector(io, flags.output)
     const destroyed: string[] = []
-    let exitCode = await printNotFound(context, results, named, known)
+    let exitCode = await printUnitsNotFound(context, results, named, known)
     for (const name of names) {
       const unit = known.get(name)
       if (unit === undefined) continue
@@ -61,14 +61,14 @@ async function waitUntilGone(
   names: readonly string[],
   options: RemovalOptions,
 ): Promise<number> {
-  const labels = createMachineLabels(context)
+  const labels = createMachineLabelCache(context)
   try {
     const leftovers = await runWithProgress(context, waitForRemoval(context, names, options))
     for (const { name, states } of leftovers) {
       const running = states.filter(isActive)
       const cell = await labels.of(states.map(({ machineId }) => machineId))
       if (running.length === 0) printStderr(context, `${name} is destroyed, but a machine still reports it`)
-      else printStderr(context, ...reasonLines(`${name} is destroyed, but still runs`, running, { cell }))
+      else printStderr(context, ...renderFailureReasons(`${name} is destroyed, but still runs`, running, { cell }))
     }
     return leftovers.some(({ states }) => states.some(isActive)) ? exitCodes.failed : exitCodes.done
   } catch (error) {

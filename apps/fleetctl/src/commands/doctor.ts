@@ -4,21 +4,21 @@
  */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
 import { checkHost } from '@cluster/fleet-ops'
-import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, hostOf } from '@cluster/http'
+import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
 import {
   type Certificate,
   check,
-  type Purpose,
   readCertificate,
   readCertificates,
   readRevocationLists,
   renderName,
+  type TlsKeyPurpose,
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 import { outputFlags } from '../flags.ts'
-import { probeThisHost } from '../machines/host-probe.ts'
-import { readTls } from '../open-fleet.ts'
+import { createLocalHostProbe } from '../machines/host-probe.ts'
+import { readClientTlsFiles } from '../open-fleet.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
 
 /** One result of `fleetctl doctor`. Scripts rely on these keys in the JSON output. */
@@ -55,11 +55,11 @@ async function run(context: Context, { args, flags }: Invocation<typeof outputFl
   const url = topic === 'tls' && others.length === 0 ? urlOf(host ?? '') : undefined
   if (url === undefined) return printUsage(context, 'Say nothing, or tls and a host', 'doctor tls 10.0.0.1:49153')
   try {
-    const tls = (await readTls(settings)) ?? {}
+    const tls = (await readClientTlsFiles(settings)) ?? {}
     const chain = await fetchServerCertificates(url.origin, { tls })
     const [server, ...intermediates] = chain.map((one) => readCertificate(one))
     const findings = [
-      ...(server === undefined ? [] : checkCertificate('server', server, intermediates, tls, hostOf(url))),
+      ...(server === undefined ? [] : checkCertificate('server', server, intermediates, tls, urlHostname(url))),
       ...checkClientCertificate(tls),
       ...(await dial(url, tls)),
     ]
@@ -82,7 +82,7 @@ async function run(context: Context, { args, flags }: Invocation<typeof outputFl
 
 async function examineComputer(context: Context, isJson: boolean): Promise<number> {
   const { io } = context
-  const parts = await checkHost(probeThisHost(context))
+  const parts = await checkHost(createLocalHostProbe(context))
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {
@@ -102,7 +102,7 @@ function urlOf(host: string): URL | undefined {
 }
 
 function checkCertificate(
-  about: Purpose,
+  about: TlsKeyPurpose,
   certificate: Certificate,
   intermediates: readonly Certificate[],
   { ca, crl }: ClientTls,

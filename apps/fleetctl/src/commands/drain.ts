@@ -4,13 +4,13 @@
 
 import { exitCodes, type FlagValues, numberFlag, outputFlag, printJson, startProgress } from '@cluster/cli'
 import {
-  type Consequences,
   type DrainResult,
   drain as drainAndWait,
   type FleetSnapshot,
   findMachines,
   joinTruncated,
   machineLabel,
+  type PlacementImpact,
   pluralize,
   previewDrain,
   readSnapshot,
@@ -18,12 +18,12 @@ import {
   shortMachineId,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { fullFlag, machineCompletions, showAllFlag, yesFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printFailure, printStderr, printUsage, requireRoute, valueOrRefuse } from '../print/messages.ts'
+import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
-import { textStyleFor } from '../print/text-style.ts'
-import { consequencesJson, plainConsequences, renderConsequences } from '../print/what-if-report.ts'
+import { detectTextStyle } from '../print/text-style.ts'
+import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
 type Drain = {
   readonly context: FleetContext
@@ -33,18 +33,18 @@ type Drain = {
   readonly ids: readonly string[]
   /** The labels of the machines, joined for messages. */
   readonly named: string
-  readonly expected: Consequences
+  readonly expected: PlacementImpact
 }
 
 const drainFlags = {
   all: showAllFlag,
-  full: fullFlag,
+  full: fullIdsFlag,
   output: outputFlag,
   timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
   yes: yesFlag,
 }
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[--yes] [--timeout SECONDS] MACHINE...',
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
@@ -55,7 +55,7 @@ export const command = fleetCommand({
     { line: 'fleetctl drain --yes m1 && ssh m1 poweroff', about: 'In a script' },
   ],
   flags: drainFlags,
-  completionsFrom: machineCompletions,
+  completionsFrom: machineCompletionArgs,
   errorPrefix: 'Error reading the cluster: ',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
@@ -63,14 +63,14 @@ export const command = fleetCommand({
     if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     const [snapshot] = await Promise.all([
       readSnapshot(fleet, signal),
-      requireRoute('drain', fleet.listCordons(signal)),
+      requireSupportedRoute('drain', fleet.listCordons(signal)),
     ])
-    const ids = valueOrRefuse('Nothing done: ', findMachines(args, snapshot.machines)).map(({ id }) => id)
+    const ids = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.machines)).map(({ id }) => id)
     const named = ids.map((id) => machineLabel(id, snapshot.machines, flags)).join(', ')
     const drain = { context, flags, snapshot, ids, named, expected: previewDrain(snapshot, ids) }
     if (flags.output === 'table') {
-      const style = { ...textStyleFor(context, 'stdout', snapshot.machines, flags), isDrain: true }
-      io.stdout.write(`Draining ${named}\n\n${renderConsequences(drain.expected, style)}\n`)
+      const style = { ...detectTextStyle(context, 'stdout', snapshot.machines, flags), isDrain: true }
+      io.stdout.write(`Draining ${named}\n\n${renderWhatIfReport(drain.expected, style)}\n`)
     }
     return flags.yes || (await confirm(drain)) ? await carryOut(drain) : exitCodes.failed
   },
@@ -120,9 +120,9 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   const list = (units: readonly string[]): string => joinTruncated(units, flags.all ? Infinity : 10)
   if (flags.output === 'json') {
     // Scripts rely on the keys of this JSON output.
-    const predicted = consequencesJson(expected, snapshot.machines)
+    const predicted = whatIfReportToJson(expected, snapshot.machines)
     printJson(io, { machines: ids, isOver, isEmpty, moved, leaving, stopping, staying, expected: predicted })
-  } else if (flags.output === 'plain') io.stdout.write(plainConsequences({ ...expected, moves: moved, unplaced: [] }))
+  } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, unplaced: [] }))
   else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
   if (!isOver) {
     printStderr(context, `Still on ${named} after ${flags.timeout} s: ${list([...leaving, ...stopping])}`)

@@ -2,19 +2,19 @@
 
 import { exitCodes, outputFlag, printJson } from '@cluster/cli'
 import { machineLabel, readMachines } from '@cluster/fleet-ops'
-import { fullFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printStderr, requireRoute } from '../print/messages.ts'
+import { fullIdsFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printStderr, requireSupportedRoute } from '../print/messages.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[--full]',
   description: 'One fleetd of the cluster places all units. If its machine is lost, another one takes over.',
   examples: [{ line: 'fleetctl ssh "$(fleetctl engine --full)" journalctl -u fleetd', about: 'What does it do?' }],
-  flags: { full: fullFlag, output: outputFlag },
+  flags: { full: fullIdsFlag, output: outputFlag },
   errorPrefix: 'Error reading the engine: ',
   run: async (context, { flags }) => {
     const { io, fleet, signal } = context
-    const engine = requireRoute('show the engine', fleet.engine(signal))
+    const engine = requireSupportedRoute('show the engine', fleet.engine(signal))
     const [{ machineId }, machines] = await Promise.all([engine, readMachines(context)])
     if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined) io.stdout.write(`${machineLabel(machineId, machines, flags)}\n`)

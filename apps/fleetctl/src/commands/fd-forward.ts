@@ -5,19 +5,19 @@
 import { defineCommand, exitCodes, isInterruption } from '@cluster/cli'
 import { describeError } from '@cluster/prelude'
 import type { Context } from '../context.ts'
-import { printRefusal } from '../print/messages.ts'
+import { printErrorLines } from '../print/messages.ts'
 
 export const command = defineCommand<Context>({
   usage: 'SOCKET',
   description: 'A fleetctl on another computer runs this here for its --tunnel.',
   run: async (context, { args: [path, ...others] }) => {
-    if (path === undefined || others.length > 0) return printRefusal(context, 'Provide a single argument')
+    if (path === undefined || others.length > 0) return printErrorLines(context, 'Provide a single argument')
     try {
       await context.host.forward(path.replace(/^unix:\/\//, ''), context.signal)
       return exitCodes.done
     } catch (error) {
       if (isInterruption(error)) throw error
-      return printRefusal(context, `Failed dialing remote address: ${describeError(error).join(': ')}`)
+      return printErrorLines(context, `Failed dialing remote address: ${describeError(error).join(': ')}`)
     }
   },
 })

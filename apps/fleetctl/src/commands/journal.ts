@@ -14,11 +14,11 @@ import {
   resolveUnits,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { sshPortFlag, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
+import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
 import { printUnitLog } from '../machines/unit-log.ts'
-import { printRefusal, valueOrRefuse } from '../print/messages.ts'
+import { printErrorLines, unwrapOrThrow } from '../print/messages.ts'
 
 const journalFlags = {
   follow: booleanFlag({ short: 'f', help: 'Keep printing new lines' }),
@@ -36,7 +36,7 @@ const journalFlags = {
   sudo: booleanFlag({ help: 'Run journalctl with sudo' }),
 }
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[--follow] [--lines N] UNIT',
   description:
     'Reads the log on the machine that has the unit, through fleetd; by SSH with --sudo and in rare forms.\n' +
@@ -46,7 +46,7 @@ export const command = fleetCommand({
     { line: 'fleetctl journal -f hello.service', about: 'New lines as they appear' },
   ],
   flags: journalFlags,
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   quadlet: 'act',
   isEndless: ({ follow }) => follow,
   errorPrefix: ({ args }) => `Error retrieving unit ${parseUnitArguments(args)[0]?.name}: `,
@@ -57,11 +57,11 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
   const { io, fleet, signal } = context
   const { machine, ...request } = flags
   const [argument] = parseUnitArguments(args)
-  if (argument === undefined || args.length > 1) return printRefusal(context, 'One unit file must be provided.')
+  if (argument === undefined || args.length > 1) return printErrorLines(context, 'One unit file must be provided.')
   const names = (await resolveUnits(context, args)).units.map(({ name }) => name)
   const units = [...(await findUnits(fleet, names, signal)).values()]
   if (units.length === 0)
-    return printRefusal(context, `Unit ${argument.name} does not exist.`, await didYouMean(context, argument))
+    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await didYouMean(context, argument))
   const printAll = async (places: readonly LogLocation[], headingsFrom?: MachinesById): Promise<number> => {
     let exitCode: number = exitCodes.done
     for (const place of places) {
@@ -73,13 +73,13 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
     return exitCode
   }
   if (machine !== '') {
-    const { id } = valueOrRefuse('Cannot read there: ', findMachine(machine, await readMachines(context)))
+    const { id } = unwrapOrThrow('Cannot read there: ', findMachine(machine, await readMachines(context)))
     return await printAll(names.map((unit) => ({ unit, machineId: id })))
   }
   const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
     (await machinesWithUnit(fleet, unit, signal)).map((machineId) => ({ unit: unit.name, machineId }))
   const places = (await Promise.all(units.map(placesOf))).flat()
-  if (places.length === 0) return printRefusal(context, `Unit ${names.join(' ')} does not appear to be running.`)
+  if (places.length === 0) return printErrorLines(context, `Unit ${names.join(' ')} does not appear to be running.`)
   const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
   const machines = places.length === 1 && !hasMoved ? new Map() : await readMachines(context)
   for (const { name, cameFrom } of units)

@@ -9,23 +9,23 @@ import {
   printJson,
   stringFlag,
 } from '@cluster/cli'
-import { isQuadletFile, quadletFindings } from '@cluster/fleet-ops/quadlet'
+import { isQuadletFile, lintQuadletFiles } from '@cluster/fleet-ops/quadlet'
 import {
   decodeBytes,
   fixUnits,
   type LintFile,
   type LintFinding,
-  type LintOmission,
   type LintSeverity,
   lintReport,
+  type OmittedFindings,
   sarifLog,
 } from '@cluster/unit-file'
 import type { Context } from '../context.ts'
-import { type FoundLintFiles, findLintFiles, lintContextFor, writeLintFile } from '../files/lint-files.ts'
+import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
 import { unitFileBytesMax } from '../files/local-files.ts'
-import { findingJson, omissionJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
+import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
-import { textStyleFor } from '../print/text-style.ts'
+import { detectTextStyle } from '../print/text-style.ts'
 import { version } from '../version.ts'
 
 const lintFlags = {
@@ -61,13 +61,13 @@ async function run(context: Context, { args, flags }: Invocation<typeof lintFlag
 
   const quadlet = files.filter(isQuadletFile)
   const units = files.filter((file) => !quadlet.includes(file))
-  const lintContext = await lintContextFor(units, flags)
+  const lintContext = await createLintContext(units, flags)
   const fixed = flags.fix ? fixUnits(units, lintContext, isShown) : { files: units, fixed: [] }
   const isWritten = !flags.fix || (await write(context, units, fixed))
   const linted = lintReport(fixed.files, lintContext, {
     findingsMax: flags.maxFindings > 0 ? flags.maxFindings : Infinity,
   })
-  const findings = [...linted.findings, ...(await quadletFindings(quadlet, context.files))]
+  const findings = [...linted.findings, ...(await lintQuadletFiles(quadlet, context.files))]
   const { omissions } = linted
   const shown = findings.filter(isShown)
   const shownOmissions = omissions.flatMap((omission) => shownPart(omission, rank))
@@ -75,9 +75,10 @@ async function run(context: Context, { args, flags }: Invocation<typeof lintFlag
   const stream = flags.fix && args.includes('-') ? 'stderr' : 'stdout'
   if (flags.output === 'text' || stream === 'stderr') {
     const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...quadlet] }
-    io[stream].write(renderLintReport(report, textStyleFor(context, stream).paint))
+    io[stream].write(renderLintReport(report, detectTextStyle(context, stream).paint))
     io.stderr.write(`${renderLintSummary(report)}\n`)
-  } else if (flags.output === 'json') printJson(io, [...shown.map(findingJson), ...shownOmissions.map(omissionJson)])
+  } else if (flags.output === 'json')
+    printJson(io, [...shown.map(lintFindingToJson), ...shownOmissions.map(omittedFindingsToJson)])
   else printJson(io, sarifLog(shown, { name: 'fleetctl', version }, shownOmissions))
   const isWhole = unreadable.length === 0 && isWritten && omissions.every(({ why }) => why === undefined)
   return !isWhole || findings.some((finding) => finding.severity === 'error') ? exitCodes.failed : exitCodes.done
@@ -126,7 +127,7 @@ async function write(
 }
 
 /** Restricts a file's counts of omitted findings to the severities that `--severity` selects; empty if none remain. */
-function shownPart(omission: LintOmission, rank: number): readonly LintOmission[] {
+function shownPart(omission: OmittedFindings, rank: number): readonly OmittedFindings[] {
   const { error, warning, info } = omission.counts
   const counts = { error, warning: rank >= ranks.warning ? warning : 0, info: rank >= ranks.info ? info : 0 }
   const isNothing = counts.error + counts.warning + counts.info === 0 && omission.why === undefined

@@ -3,9 +3,9 @@
 import { exitCodes, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { filterMachines, shortMachineId } from '@cluster/fleet-ops'
-import { fullFlag, machineCompletions, noLegendFlag, watchFlag } from '../flags.ts'
-import { describeFailure, printRefusal } from '../print/messages.ts'
-import { type ListColumns, listCommand, tableOf } from '../shared/lists.ts'
+import { fullIdsFlag, machineCompletionArgs, noLegendFlag, watchFlag } from '../flags.ts'
+import { describeFailure, printErrorLines } from '../print/messages.ts'
+import { buildListTable, defineListCommand, type ListColumns } from '../shared/lists.ts'
 
 const columnsFor = (full: boolean): ListColumns<FleetMachine> => ({
   machine: ({ id }) => shortMachineId(id, { full }),
@@ -19,7 +19,7 @@ const columnsFor = (full: boolean): ListColumns<FleetMachine> => ({
   cordon: ({ cordon }) => cordon ?? '-',
 })
 
-export const command = listCommand({
+export const command = defineListCommand({
   usage: '[--metadata KEY[=VALUE]] [MACHINE|PATTERN]...',
   description: 'Machines that are away are not listed.',
   examples: [
@@ -33,17 +33,17 @@ export const command = listCommand({
       default: 'machine,ip,metadata',
       help: 'Columns: machine, ip, host, metadata, cordon',
     }),
-    full: fullFlag,
+    full: fullIdsFlag,
     metadata: listFlag({ placeholder: 'KEY[=VALUE]', help: 'Show only machines with this metadata' }),
     noLegend: noLegendFlag,
     output: outputFlag,
     watch: watchFlag,
   },
-  completionsFrom: machineCompletions,
+  completionsFrom: machineCompletionArgs,
   columns: columnsFor(false),
   printError: (context, error) => {
     const { message, more } = describeFailure(error)
-    return printRefusal(context, `Error retrieving list of active machines from fleet API (${message})`, ...more)
+    return printErrorLines(context, `Error retrieving list of active machines from fleet API (${message})`, ...more)
   },
   run: async ({ io, fleet, signal }, { args, flags, given }) => {
     const { machines, complaints } = filterMachines(await fleet.listMachines(signal), args, flags.metadata)
@@ -53,12 +53,12 @@ export const command = listCommand({
     const cordon = machines.some(({ cordon }) => cordon !== undefined) ? ['cordon'] : []
     const fields = given.fields ? flags.fields.split(',') : ['machine', 'ip', ...host, 'metadata', ...cordon]
     printTable(io, flags.output, {
-      ...tableOf(columnsFor(flags.full), fields, machines),
+      ...buildListTable(columnsFor(flags.full), fields, machines),
       withoutHeading: flags.noLegend,
       json: machines.map(({ id, primaryIp, hostName = null, metadata, cordon = null }) => {
         return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon }
       }),
     })
-    return complaints.length > 0 ? printRefusal({ io }, ...complaints) : exitCodes.done
+    return complaints.length > 0 ? printErrorLines({ io }, ...complaints) : exitCodes.done
   },
 })

@@ -5,9 +5,9 @@ import type { FleetUnit } from '@cluster/fleet-api'
 import { isGlobal, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
-import { unitCompletions } from '../flags.ts'
+import { unitCompletionArgs } from '../flags.ts'
 import { printStderr } from '../print/messages.ts'
-import { filterUnitRows, type ListColumns, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
+import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
 const rowOf = (unit: FleetUnit) => ({
   ...unit,
@@ -32,7 +32,7 @@ function columnsFor(machines: MachinesById, full: boolean): ListColumns<Row> {
   }
 }
 
-export const command = listCommand({
+export const command = defineListCommand({
   usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
   description: 'DSTATE is the state that you asked for, STATE the current state, TARGET the chosen machine.',
   examples: [
@@ -44,7 +44,7 @@ export const command = listCommand({
     'Columns: unit, hash, dstate, state, target, global, desc',
     'Show only this state: inactive, loaded or launched',
   ),
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   columns: columnsFor(new Map(), false),
   run: async (context, invocation) => {
     const { io, fleet, signal } = context
@@ -62,7 +62,7 @@ export const command = listCommand({
     })
     if (rows === undefined) return exitCode
     printTable(io, flags.output, {
-      ...tableOf(columnsFor(machines, flags.full), fields, rows),
+      ...buildListTable(columnsFor(machines, flags.full), fields, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((row) => ({
         unit: row.name,

@@ -2,11 +2,11 @@
 
 import { printTable, renderLines } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { type MachinesById, machineLabel, readMachines, reasonLines, systemdStates } from '@cluster/fleet-ops'
+import { type MachinesById, machineLabel, readMachines, renderFailureReasons, systemdStates } from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
-import { unitCompletions } from '../flags.ts'
-import { filterUnitRows, type ListColumns, listCommand, tableOf, unitListFlags } from '../shared/lists.ts'
+import { unitCompletionArgs } from '../flags.ts'
+import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
 const columnsFor = (machines: MachinesById, full: boolean): ListColumns<FleetUnitState> => ({
   unit: ({ name }) => name,
@@ -18,7 +18,7 @@ const columnsFor = (machines: MachinesById, full: boolean): ListColumns<FleetUni
   reason: ({ report }) => report?.reason?.text ?? '-',
 })
 
-export const command = listCommand({
+export const command = defineListCommand({
   usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
   description:
     'Shows one line for each unit and machine, and below the list why units are in trouble.\n' +
@@ -33,7 +33,7 @@ export const command = listCommand({
     'Columns: unit, machine, load, active, sub, hash, reason',
     'Show only this state: active, failed, running, ...',
   ),
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   columns: columnsFor(new Map(), false),
   run: async (context, invocation) => {
     const { io, fleet, signal } = context
@@ -49,7 +49,7 @@ export const command = listCommand({
     })
     if (rows === undefined) return exitCode
     printTable(io, flags.output, {
-      ...tableOf(columnsFor(machines, flags.full), fields, rows),
+      ...buildListTable(columnsFor(machines, flags.full), fields, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((state) => ({
         unit: state.name,
@@ -83,7 +83,7 @@ function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], m
   if (troubled.size === 0) return
   const lines = [...troubled]
     .slice(0, troubledMax)
-    .flatMap(([name, each]) => reasonLines(name, each, { cell: (id) => machineLabel(id, machines) }))
+    .flatMap(([name, each]) => renderFailureReasons(name, each, { cell: (id) => machineLabel(id, machines) }))
   const left = troubled.size - troubledMax
   const more = left > 0 ? [`${left} more: fleetctl list-units --fields unit,machine,reason`] : []
   io.stderr.write(renderLines(['', ...lines, ...more]))

@@ -1,8 +1,8 @@
 /** `fleetctl load`: schedules units without starting them. */
 
-import { activationCommand } from '../shared/activation.ts'
+import { defineLoadOrStartCommand } from '../shared/activation.ts'
 
-export const command = activationCommand('load', {
+export const command = defineLoadOrStartCommand('load', {
   description:
     'Sends units that the cluster does not have, and waits until a machine has loaded each of them.\n' +
     'A running unit keeps running.',

@@ -3,14 +3,19 @@
 import { readFile } from 'node:fs/promises'
 import { type CommandGroup, exitCodes } from '@cluster/cli'
 import { readTlsFiles } from '@cluster/http'
-import { readCertificate, roleOf } from '@cluster/pki'
+import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
-import { machineStorageOf } from '@cluster/trust/files'
+import { createFileCredentialStorage } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
-import { clusterFileFlags, clusterFoldersIn, openLocalAuthority, rootSubcommand } from '../machines/cluster-files.ts'
-import { removeFromStore } from '../machines/store-members.ts'
-import { printFailure, printRefusal, printUsage } from '../print/messages.ts'
+import {
+  clusterPathFlags,
+  defineRootOnlySubcommand,
+  openLocalClusterCa,
+  resolveClusterPaths,
+} from '../machines/cluster-files.ts'
+import { removeMachineFromStore } from '../machines/store-members.ts'
+import { printErrorLines, printFailure, printUsage } from '../print/messages.ts'
 
 /**
  * How long to wait for fleetd to publish the revocation. If the revoked machine led the store, an election comes first.
@@ -19,7 +24,7 @@ const timeoutMs = 30_000
 
 const examples = [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }]
 
-const revoke = rootSubcommand({
+const revoke = defineRootOnlySubcommand({
   name: 'revoke',
   summary: 'Revoke the certificate of a machine',
   usage: 'MACHINE',
@@ -27,30 +32,38 @@ const revoke = rootSubcommand({
     'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
     'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
   examples,
-  flags: clusterFileFlags,
+  flags: clusterPathFlags,
   argsMax: 1,
   errorPrefix: 'Error revoking a machine: ',
   run: async (context, { args: [wanted = ''], flags }) => {
     const { io, clock, signal } = context
     if (wanted === '') return printUsage(context, 'Name a machine', 'machine revoke 10.0.0.13')
-    const refuse = (why: string): number => printRefusal(context, `Nothing done: ${why}`)
-    const folders = clusterFoldersIn(flags.dir)
-    const authority = await openLocalAuthority(folders)
+    const refuse = (why: string): number => printErrorLines(context, `Nothing done: ${why}`)
+    const folders = resolveClusterPaths(flags.dir)
+    const authority = await openLocalClusterCa(folders)
     const [one, ...more] = (await authority.machines()).filter((each) => isMeant(each, wanted))
     if (one === undefined) return refuse(`no machine with a certificate has the ID or address ${wanted}`)
     if (more.length > 0)
       return refuse(`${wanted} stands for several: ${[one, ...more].map(({ machine }) => machine).join(', ')}`)
     const { machine, certificate } = one
-    if (roleOf(readCertificate(await readFile(folders.certFile)))?.holder === machine)
+    if (readCertificateRole(readCertificate(await readFile(folders.certFile)))?.holder === machine)
       return refuse('this is the machine with the authority of the cluster')
 
     // Remove the store member before revoking: the store may need that member's vote to commit its removal.
     const store = (await openFleetConf(flags.config)).get('store_listen')
-    const leaving = store === undefined ? undefined : removeFromStore(store, await readTlsFiles(folders), machine)
+    const leaving =
+      store === undefined ? undefined : removeMachineFromStore(store, await readTlsFiles(folders), machine)
     const trouble = await leaving?.catch((error: unknown) => error)
     await authority.revoke(machine)
-    if (!(await waitForRevocation(certificate, { storage: machineStorageOf(folders), timeoutMs, clock, signal })))
-      return printRefusal(
+    if (
+      !(await waitForRevocation(certificate, {
+        storage: createFileCredentialStorage(folders),
+        timeoutMs,
+        clock,
+        signal,
+      }))
+    )
+      return printErrorLines(
         context,
         `${machine} will be shut out when fleetd runs on this machine and reaches the store.`,
       )

@@ -2,25 +2,25 @@
 
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
+  chooseUnitSource,
   findUnits,
   localFileDiffers,
   type RestartEvent,
   readUnitFiles,
   resolveUnits,
   restartUnits,
-  sourceOf,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
-import { unitsCommand } from '../fleet-command.ts'
-import { printFailure, printLog, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
-import { collectResults, printNotFound, type UnitResults } from '../print/results.ts'
-import { createStartPrinter } from '../print/start-events.ts'
+import { defineUnitsCommand } from '../fleet-command.ts'
+import { printFailure, printLogLine, printStderr } from '../print/messages.ts'
+import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createUnitResultCollector, printUnitsNotFound, type UnitResultCollector } from '../print/results.ts'
+import { createStartEventPrinter } from '../print/start-events.ts'
 
 const restartFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
 
-export const command = unitsCommand({
+export const command = defineUnitsCommand({
   usage: '[--block-attempts N] UNIT|PATTERN...',
   description: 'Restarts one unit after another: the next one stops only when the one before runs again.',
   examples: [{ line: 'fleetctl restart web@1 web@2', about: 'Two instances, never both down' }],
@@ -30,7 +30,7 @@ export const command = unitsCommand({
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, fleet, files, signal } = context
-  using results = collectResults(io, flags.output)
+  using results = createUnitResultCollector(io, flags.output)
   const timeoutMs = blockTimeoutMs(flags.blockAttempts)
   /** The unit restart that is in progress, if any. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
@@ -38,7 +38,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
     const named = await resolveUnits(context, args)
     const names = named.units.map(({ name }) => name)
     const [known, local] = await Promise.all([findUnits(fleet, names, signal), readUnitFiles(files, named.units)])
-    const exitCode = await printNotFound(context, results, named, known)
+    const exitCode = await printUnitsNotFound(context, results, named, known)
     const argumentOf = (name: string) => named.units.find((unit) => unit.name === name) ?? { name, path: name }
     const restart = restartUnits(
       context,
@@ -46,7 +46,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       {
         timeoutMs,
         onlyIfRunning: named.byPattern,
-        sourceOf: (unit) => sourceOf(unit, argumentOf(unit.name), local),
+        sourceOf: (unit) => chooseUnitSource(unit, argumentOf(unit.name), local),
       },
     )
     const print = createRestartPrinter(context, results, timeoutMs)
@@ -68,9 +68,9 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   }
 }
 
-function createRestartPrinter(context: FleetContext, results: UnitResults, timeoutMs: number | undefined) {
-  const labels = createMachineLabels(context)
-  const printStart = createStartPrinter(context, { verb: 'start', results, labels, timeoutMs })
+function createRestartPrinter(context: FleetContext, results: UnitResultCollector, timeoutMs: number | undefined) {
+  const labels = createMachineLabelCache(context)
+  const printStart = createStartEventPrinter(context, { verb: 'start', results, labels, timeoutMs })
   return async (event: Exclude<RestartEvent, { kind: 'restart-begun' }>): Promise<void> => {
     switch (event.kind) {
       case 'not-restartable': {
@@ -80,7 +80,7 @@ function createRestartPrinter(context: FleetContext, results: UnitResults, timeo
         return printStderr(context, `Unable to restart unit ${unit} in state inactive`, `See "${next}".`)
       }
       case 'starting-loaded':
-        return printLog(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
+        return printLogLine(context, 'INFO', `Unit(${event.unit}) already loaded, starting.`)
       case 'restart-requested':
         return results.note(event.unit, { action: 'restarted', targetState: 'launched' })
       case 'global-restart-unsupported': {
@@ -96,7 +96,7 @@ function createRestartPrinter(context: FleetContext, results: UnitResults, timeo
       case 'machines-skipped':
         return printStderr(context, `${event.unit} was not restarted${await labels.on(event.machineIds)}.`)
       case 'restart-finished':
-        return event.wasRunning ? printLog(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
+        return event.wasRunning ? printLogLine(context, 'INFO', `Unit(${event.unit}) was restarted.`) : undefined
       default:
         return await printStart(event)
     }

@@ -4,14 +4,14 @@
  */
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
-import { machineLabel, machinesById, resolveMachineTarget } from '@cluster/fleet-ops'
+import { machineLabel, machinesById, resolveSshTarget } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { machineCompletions, sshPortFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { supervisorDirOf } from '../machines/published-status.ts'
+import { machineCompletionArgs, sshPortFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { findSupervisorDir } from '../machines/published-status.ts'
 import { checkSshAddress, runSsh, sshFailedExitCode } from '../machines/run-on-machine.ts'
 import { knownHostsFile, sshCommandLine } from '../machines/ssh.ts'
-import { printHint, printRefusal } from '../print/messages.ts'
+import { printErrorLines, printHint } from '../print/messages.ts'
 
 const sshFlags = {
   forwardAgent: booleanFlag({ short: 'A', help: 'Let the machine use your SSH keys' }),
@@ -20,7 +20,7 @@ const sshFlags = {
   unit: stringFlag({ short: 'u', placeholder: 'UNIT', help: 'Go to the machine that has this unit' }),
 }
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[-A] MACHINE|UNIT [COMMAND...]',
   description:
     'Uses the ssh of this computer. With a unit, goes to the machine that has it. COMMAND takes all words that\n' +
@@ -32,7 +32,7 @@ export const command = fleetCommand({
     { line: 'fleetctl --tunnel m1.example.org ssh m2', about: 'Through another machine' },
   ],
   flags: sshFlags,
-  completionsFrom: machineCompletions,
+  completionsFrom: machineCompletionArgs,
   ownArgsMax: (isGiven) => (isGiven('machine') || isGiven('unit') ? 0 : 1),
   errorPrefix: 'Unable to proceed: ',
   run,
@@ -43,15 +43,15 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ssh
   const [machineName, unitName] = [flags.machine, flags.unit]
   const isNamed = machineName !== '' || unitName !== ''
   const words = isNamed ? args : args.slice(1)
-  const found = await resolveMachineTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
+  const found = await resolveSshTarget(context, { machineName, unitName, either: isNamed ? undefined : args[0] })
   if (!found.ok) {
     io.stderr.write(`${found.error.message}\n`)
     printHint(context, found.error.more)
     return exitCodes.failed
   }
   const machine = found.value
-  if ((await supervisorDirOf(context, machine.id)) !== undefined)
-    return printRefusal(
+  if ((await findSupervisorDir(context, machine.id)) !== undefined)
+    return printErrorLines(
       context,
       `${machineLabel(machine.id, machinesById([machine]))} is this computer: no ssh is needed`,
     )

@@ -1,8 +1,8 @@
 /** `fleetctl start`: submits, schedules and starts units. */
 
-import { activationCommand } from '../shared/activation.ts'
+import { defineLoadOrStartCommand } from '../shared/activation.ts'
 
-export const command = activationCommand('start', {
+export const command = defineLoadOrStartCommand('start', {
   description:
     'Sends units that the cluster does not have, chooses a machine for each, and starts them there.\n' +
     'web@1 is made from the template web@.service, in the cluster or in the same folder.\n' +

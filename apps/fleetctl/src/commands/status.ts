@@ -4,7 +4,7 @@
  */
 
 import { choiceFlag, exitCodes, type Invocation, renderLines } from '@cluster/cli'
-import { type FleetUnit, orUnsupported } from '@cluster/fleet-api'
+import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
 import {
   didYouMean,
   machineLabel,
@@ -15,13 +15,13 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { sshPortFlag, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printPublishedStatus, reasonWithoutLog, supervisorDirOf } from '../machines/published-status.ts'
+import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { findSupervisorDir, printPublishedStatus, renderUnitFailureReason } from '../machines/published-status.ts'
 import { runOnMachine } from '../machines/run-on-machine.ts'
-import { readApiLog } from '../machines/unit-log.ts'
+import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
-import { printFailure, printHint, printRefusal, printStderr } from '../print/messages.ts'
+import { printErrorLines, printFailure, printHint, printStderr } from '../print/messages.ts'
 
 const statusFlags = {
   output: choiceFlag({
@@ -35,7 +35,7 @@ const statusFlags = {
 
 const errorPrefix = 'Error retrieving unit: '
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[UNIT|PATTERN...]',
   description:
     'Without a unit: machines, store, certificates, and units in trouble; exits with 1 if something needs you.\n' +
@@ -47,7 +47,7 @@ export const command = fleetCommand({
     { line: "fleetctl status 'web-*'", about: 'All units with a matching name' },
   ],
   flags: statusFlags,
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   quadlet: 'act',
   errorPrefix,
   run,
@@ -57,11 +57,11 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   if (args.length === 0) {
     return await printClusterStatus(context, flags.output).catch((error: unknown) => {
       printFailure(context, 'Error asking the cluster: ', error)
-      return printRefusal(context, 'To find out why: fleetctl doctor')
+      return printErrorLines(context, 'To find out why: fleetctl doctor')
     })
   }
   const { units, unmatched, byPattern } = await resolveUnits(context, args)
-  const exits = unmatched.map((pattern) => printRefusal(context, `No unit has a name like ${pattern}.`))
+  const exits = unmatched.map((pattern) => printErrorLines(context, `No unit has a name like ${pattern}.`))
   let isFirst = true
   const printUnit = async (argument: UnitArgument): Promise<void> => {
     const unit = await context.fleet.getUnit(argument.name, context.signal)
@@ -86,11 +86,11 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
 async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
   const { name } = argument
   if (unit === undefined)
-    return printRefusal(context, `Unit ${name} does not exist.`, await didYouMean(context, argument))
+    return printErrorLines(context, `Unit ${name} does not exist.`, await didYouMean(context, argument))
   printStderr(context, `Unit ${name} does not appear to be loaded.`)
   if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
   else {
-    const explanation = await orUnsupported(context.fleet.why(name, context.signal))
+    const explanation = await catchUnsupportedRoute(context.fleet.why(name, context.signal))
     const [line] = typeof explanation === 'string' ? [] : explanation.lines
     if (line !== undefined) printStderr(context, withMachineLabels(line, await readMachines(context)))
   }
@@ -100,21 +100,21 @@ async function printNotLoaded(context: FleetContext, argument: UnitArgument, uni
 async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: string, port: number): Promise<number> {
   const { io, host, fleet, signal } = context
   const { name } = unit
-  const directory = await supervisorDirOf(context, machineId)
+  const directory = await findSupervisorDir(context, machineId)
   if (directory !== undefined) {
     const [description, manager] = [await host.describeProcess(directory, name), `processes of fleetd, in ${directory}`]
     const log = host.readProcessLog({ directory, unit: name, lines: 10, signal })
     return await printPublishedStatus(context, { unit, machineId, description, manager }, log)
   }
   const isHere = (await host.machineId()) === machineId
-  const lines = isHere ? undefined : await readApiLog(context, name, { lines: 10, machineId })
+  const lines = isHere ? undefined : await fetchUnitLogViaApi(context, name, { lines: 10, machineId })
   const log = lines?.map((line) => ({ ...line, unit: name }))
   if (log !== undefined) return await printPublishedStatus(context, { unit, machineId }, log)
   const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], port)
   // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
-  const [text, ...details] = reasonWithoutLog(unit, state)
+  const [text, ...details] = renderUnitFailureReason(unit, state)
   if (text !== undefined) io.stdout.write(renderLines([`fleetd: ${text}`, ...details.map((line) => `  ${line}`)]))
   return exitCode
 }

@@ -1,8 +1,8 @@
 /** `fleetctl stop`: stops units and keeps them loaded on their machines. */
 
-import { deactivationCommand } from '../shared/deactivation.ts'
+import { defineStopOrUnloadCommand } from '../shared/deactivation.ts'
 
-export const command = deactivationCommand('stop', {
+export const command = defineStopOrUnloadCommand('stop', {
   description: 'The units can be started again at once. "unload" also takes them off their machines.',
   examples: [
     { line: 'fleetctl stop hello.service', about: 'One unit' },

@@ -5,44 +5,44 @@ import {
   type CommandGroup,
   exitCodes,
   isInterruption,
-  type OutputForm,
+  type OutputFormat,
   outputFlag,
   printTable,
   renderLines,
 } from '@cluster/cli'
-import { type FleetStore, type FleetStoreMember, isFleetApiError } from '@cluster/fleet-api'
+import { type FleetStoreMember, type FleetStoreMembership, isFleetApiError } from '@cluster/fleet-api'
 import {
+  derivePeerUrl,
   emptyOnError,
   findStoreMembers,
   type MachinesById,
   machinesById,
-  peerUrlOf,
   pluralize,
-  pollStore,
+  pollStoreMembership,
   shortMachineId,
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { Context, FleetContext } from '../context.ts'
-import { machineCompletions, outputFlags } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
+import { machineCompletionArgs, outputFlags } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
 import {
   describeFailure,
+  printErrorLines,
   printFailure,
-  printRefusal,
   printUsage,
-  requireRoute,
-  valueOrRefuse,
+  requireSupportedRoute,
+  unwrapOrThrow,
 } from '../print/messages.ts'
-import { type ListColumns, tableOf } from '../shared/lists.ts'
+import { buildListTable, type ListColumns } from '../shared/lists.ts'
 
-const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletions } as const
+const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletionArgs } as const
 
 /** Runs `add` or `remove` with the store's membership and the machines. */
 async function runChange(
   context: FleetContext,
   name: string,
   wanted: string,
-  change: (store: FleetStore, machines: MachinesById) => Promise<number>,
+  change: (store: FleetStoreMembership, machines: MachinesById) => Promise<number>,
 ): Promise<number> {
   if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
   return await withStore(context, name, async (store) => {
@@ -66,7 +66,7 @@ export const command: CommandGroup<Context> = {
     {
       name: 'status',
       summary: 'Show the members, and how many may fail now',
-      ...fleetCommand({
+      ...defineFleetCommand({
         flags: { output: outputFlag },
         argsMax: 0,
         run: (context, { flags }) =>
@@ -76,7 +76,7 @@ export const command: CommandGroup<Context> = {
     {
       name: 'add',
       summary: 'Let one more machine keep the store',
-      ...fleetCommand({
+      ...defineFleetCommand({
         ...changeOperand,
         description: 'Waits until the machine has all data and counts.',
         flags: outputFlags,
@@ -87,7 +87,7 @@ export const command: CommandGroup<Context> = {
     {
       name: 'remove',
       summary: 'Take a machine out of the store for good',
-      ...fleetCommand({
+      ...defineFleetCommand({
         ...changeOperand,
         description: 'Refused while the others would be no majority.',
         flags: { ...outputFlags, force: booleanFlag({ help: 'Remove it even if the others would be no majority' }) },
@@ -104,24 +104,24 @@ export const command: CommandGroup<Context> = {
 async function withStore(
   context: FleetContext,
   name: string,
-  use: (store: FleetStore) => Promise<number>,
+  use: (store: FleetStoreMembership) => Promise<number>,
 ): Promise<number> {
   try {
-    return await use(await requireRoute('show the store', context.fleet.store(context.signal)))
+    return await use(await requireSupportedRoute('show the store', context.fleet.store(context.signal)))
   } catch (error) {
     if (isFleetApiError(error) && error.code === 'fleet-api/refused')
-      return printRefusal(context, `Nothing done: ${error.answer?.message || describeFailure(error).message}`)
+      return printErrorLines(context, `Nothing done: ${error.answer?.message || describeFailure(error).message}`)
     return printFailure(context, `Error with "store ${name}": `, error)
   }
 }
 
-function printStore({ io }: FleetContext, store: FleetStore, form: OutputForm): number {
+function printStore({ io }: FleetContext, store: FleetStoreMembership, form: OutputFormat): number {
   const columns: ListColumns<FleetStoreMember> = {
     member: ({ name }) => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-'),
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
     state: stateOf,
   }
-  printTable(io, form, { ...tableOf(columns, Object.keys(columns), store.members), json: store })
+  printTable(io, form, { ...buildListTable(columns, Object.keys(columns), store.members), json: store })
   if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
   return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
 }
@@ -139,7 +139,7 @@ function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
 }
 
 /** Describes how many failures the store tolerates, and how to improve that. */
-function faultToleranceText({ mayFail, members }: FleetStore): string {
+function faultToleranceText({ mayFail, members }: FleetStoreMembership): string {
   const voters = members.filter(({ votes }) => votes).length
   const lines = members.flatMap((member) => {
     if (member.behind !== undefined) return []
@@ -159,9 +159,14 @@ function faultToleranceText({ mayFail, members }: FleetStore): string {
 /** If the new member has not started after this time, print the settings that it needs. */
 const startMs = 5000
 
-async function add(context: FleetContext, store: FleetStore, wanted: string, machines: MachinesById): Promise<number> {
+async function add(
+  context: FleetContext,
+  store: FleetStoreMembership,
+  wanted: string,
+  machines: MachinesById,
+): Promise<number> {
   const { io, fleet, clock, signal } = context
-  const url = valueOrRefuse('Nothing done: ', peerUrlOf(wanted, store, machines))
+  const url = unwrapOrThrow('Nothing done: ', derivePeerUrl(wanted, store, machines))
   const isIt = ({ peerUrls }: FleetStoreMember): boolean => peerUrls.includes(url)
   if (!store.members.some(isIt)) await fleet.addStoreMember(url, signal)
   io.stdout.write(`${url} may join the store. Waiting for its fleetd.\n`)
@@ -193,7 +198,7 @@ function settingsFor(url: string, peers: readonly string[]): string {
 
 async function remove(
   context: FleetContext,
-  store: FleetStore,
+  store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
   isForced: boolean,
@@ -203,7 +208,7 @@ async function remove(
   if (member === undefined || more.length > 0) {
     const places = (more.length > 0 && member ? [member, ...more] : store.members).map(placeOf).join(', ')
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
-    return printRefusal(context, `Nothing done: ${why}`)
+    return printErrorLines(context, `Nothing done: ${why}`)
   }
   await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
   io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)
@@ -214,7 +219,8 @@ async function remove(
     io.stdout.write(faultToleranceText({ mayFail, members: remaining }))
     return exitCodes.done
   }
-  const isLed = ({ members }: FleetStore): boolean => members.some(({ id, leads }) => leads && id !== member.id)
+  const isLed = ({ members }: FleetStoreMembership): boolean =>
+    members.some(({ id, leads }) => leads && id !== member.id)
   if (member.behind === undefined) return await untilStore(context, 'the member is removed', isLed)
   io.stdout.write(
     'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n',
@@ -231,12 +237,12 @@ async function remove(
 async function untilStore(
   context: FleetContext,
   intent: string,
-  isWanted: (store: FleetStore) => boolean,
+  isWanted: (store: FleetStoreMembership) => boolean,
   ifGone?: string,
 ): Promise<number> {
   const { io } = context
   try {
-    for await (const store of pollStore(context, { retries: ifGone === undefined })) {
+    for await (const store of pollStoreMembership(context, { retries: ifGone === undefined })) {
       if (!isWanted(store)) continue
       io.stdout.write(faultToleranceText(store))
       break

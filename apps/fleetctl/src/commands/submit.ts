@@ -2,11 +2,11 @@
 
 import { exitCodes, outputFlag } from '@cluster/cli'
 import { replaceFlag, signFlag } from '../flags.ts'
-import { unitsCommand } from '../fleet-command.ts'
-import { collectResults } from '../print/results.ts'
+import { defineUnitsCommand } from '../fleet-command.ts'
+import { createUnitResultCollector } from '../print/results.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
 
-export const command = unitsCommand({
+export const command = defineUnitsCommand({
   usage: '[--replace] UNIT...',
   description: 'A unit that the cluster already has stays as it is, unless you add --replace.',
   examples: [
@@ -17,7 +17,7 @@ export const command = unitsCommand({
   completionsFrom: undefined,
   quadlet: 'submit',
   run: async (context, { args, flags }) => {
-    using results = collectResults(context.io, flags.output)
+    using results = createUnitResultCollector(context.io, flags.output)
     const submitted = await submitAndPrint(context, results, { verb: 'submit', args, replace: flags.replace })
     if (typeof submitted === 'number') return submitted
     return submitted.some(({ isRefused }) => isRefused) ? exitCodes.failed : exitCodes.done

@@ -6,12 +6,17 @@
 import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } from '@cluster/cli'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
-import { clusterFileFlags, clusterFoldersIn, openLocalAuthority, rootSubcommand } from '../machines/cluster-files.ts'
+import {
+  clusterPathFlags,
+  defineRootOnlySubcommand,
+  openLocalClusterCa,
+  resolveClusterPaths,
+} from '../machines/cluster-files.ts'
 import { printUsage, settingsError } from '../print/messages.ts'
 
 const examples = [{ line: 'fleetctl token create', about: 'On the first machine' }]
 
-const create = rootSubcommand({
+const create = defineRootOnlySubcommand({
   name: 'create',
   summary: 'Print a line that lets another machine join the cluster',
   usage: '[--store] [--minutes N] [--replace ID]',
@@ -20,7 +25,7 @@ const create = rootSubcommand({
     'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
   examples,
   flags: {
-    ...clusterFileFlags,
+    ...clusterPathFlags,
     minutes: integerFlag({ default: 60, help: 'How long the token is good' }),
     replace: stringFlag({
       placeholder: 'ID',
@@ -32,7 +37,7 @@ const create = rootSubcommand({
   errorPrefix: 'Error creating a token: ',
   run: async (context, { flags: { config, dir, minutes, replace, store } }) => {
     if (minutes < 1) return printUsage(context, '--minutes must be 1 or more: every token ends')
-    const authority = await openLocalAuthority(clusterFoldersIn(dir))
+    const authority = await openLocalClusterCa(resolveClusterPaths(dir))
     const url = (await openFleetConf(config)).get('join_listen')
     if (url === undefined) {
       const hint = 'set it to https://ADDRESS:PORT of this machine, and restart fleetd'

@@ -1,8 +1,8 @@
 /** `fleetctl unload`: unschedules units and keeps them stored. */
 
-import { deactivationCommand } from '../shared/deactivation.ts'
+import { defineStopOrUnloadCommand } from '../shared/deactivation.ts'
 
-export const command = deactivationCommand('unload', {
+export const command = defineStopOrUnloadCommand('unload', {
   description: 'Stops units that run.',
   examples: [
     { line: 'fleetctl unload hello.service', about: 'One unit' },

@@ -1,7 +1,7 @@
 /** `fleetctl verify`: prints the original's notice that the command is deprecated. */
-import { fleetCommand } from '../fleet-command.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: 'UNIT',
   description: 'Units are no longer signed.',
   run: async ({ io }) => {

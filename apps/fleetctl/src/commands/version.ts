@@ -2,10 +2,10 @@
 
 import { printJson } from '@cluster/cli'
 import { outputFlags } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
 import { version } from '../version.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   description: 'Prints the version of fleetctl, not that of the cluster.',
   flags: outputFlags,
   argsMax: 0,

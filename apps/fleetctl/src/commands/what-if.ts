@@ -10,16 +10,16 @@ import {
   startProgress,
 } from '@cluster/cli'
 import {
-  type Consequences,
-  consequencesOf,
-  consequencesOfLoss,
   expandPatterns,
   type FleetSnapshot,
   findMachines,
   machineLabel,
+  type PlacementImpact,
   parseUnitArguments,
   planWhatIf,
   pluralize,
+  predictMachineLossImpact,
+  predictPlacementImpact,
   readSnapshot,
   readUnitFiles,
   renderWhatIfQuestion,
@@ -31,18 +31,24 @@ import {
   whatIfErrorLines,
 } from '@cluster/fleet-ops'
 import { nearestWords } from '@cluster/prelude'
-import { createPlanner, type LossOutcome, type LossProgress, type Planner, whatIfLost } from '@cluster/scheduler'
-import { parseQuestion, questionFlags, type UnresolvedQuestion } from '../arguments/what-if-question.ts'
-import type { FleetContext } from '../context.ts'
-import { fullFlag, machineCompletions, showAllFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printHint, printLog, printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
-import { renderTruncatedTable, type TextStyle, textStyleFor } from '../print/text-style.ts'
 import {
-  type ConsequencesStyle,
-  consequencesJson,
-  plainConsequences,
-  renderConsequences,
+  createPlanner,
+  type LossSimulationProgress,
+  type MachineLossOutcome,
+  type Planner,
+  simulateMachineLosses,
+} from '@cluster/scheduler'
+import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
+import type { FleetContext } from '../context.ts'
+import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printHint, printLogLine, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { detectTextStyle, renderTruncatedTable, type TextStyle } from '../print/text-style.ts'
+import {
+  renderWhatIfReport,
+  renderWhatIfTsv,
+  type WhatIfReportStyle,
+  whatIfReportToJson,
 } from '../print/what-if-report.ts'
 
 type WhatIfRun = {
@@ -53,18 +59,18 @@ type WhatIfRun = {
   /** The report's heading: `What if 1a000000... is lost?` */
   readonly title: string
   readonly flags: FlagValues<typeof whatIfFlags>
-  readonly style: ConsequencesStyle
+  readonly style: WhatIfReportStyle
 }
 
 const whatIfFlags = {
   all: showAllFlag,
-  ...questionFlags,
+  ...whatIfScenarioFlags,
   failOnUnplaced: booleanFlag({ help: 'Exit with 1 if a unit would find no machine' }),
-  full: fullFlag,
+  full: fullIdsFlag,
   output: outputFlag,
 }
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: 'drain|lose MACHINE... | lose --any N | lose --by KEY | add-machine | add|edit FILE... | remove UNIT...',
   description:
     'Shows which units would move, which would find no machine and why, and the load of machines before and after.\n' +
@@ -78,12 +84,12 @@ export const command = fleetCommand({
   ],
   flags: whatIfFlags,
   completions: ['add', 'add-machine', 'drain', 'edit', 'lose', 'remove'],
-  completionsFrom: machineCompletions,
+  completionsFrom: machineCompletionArgs,
   quadlet: 'start',
   errorPrefix: 'Error reading the cluster: ',
   run: async (context, invocation) => {
     const { flags } = invocation
-    const asked = parseQuestion(invocation)
+    const asked = parseWhatIfArgs(invocation)
     if (!asked.ok) return printUsage(context, asked.error.message, `what-if ${asked.error.example}`)
     const [snapshot, found] = await Promise.all([
       readSnapshot(context.fleet, context.signal),
@@ -93,16 +99,22 @@ export const command = fleetCommand({
     const planner = createPlanner(snapshot.state)
     const plan = planWhatIf(question, planner, snapshot)
     if (!plan.ok)
-      return printRefusal(context, ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())))
+      return printErrorLines(
+        context,
+        ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())),
+      )
     const title = renderWhatIfQuestion(question, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
-    const style = { ...textStyleFor(context, 'stdout', snapshot.machines, flags), isDrain: question.kind === 'drain' }
+    const style = {
+      ...detectTextStyle(context, 'stdout', snapshot.machines, flags),
+      isDrain: question.kind === 'drain',
+    }
     const asking = { context, planner, snapshot, question, title, flags, style }
     return plan.value.kind === 'changes' ? answerChanges(asking, plan.value) : await answerSets(asking, plan.value)
   },
 })
 
 /** Resolves the unit arguments of the simulated change: reads their files, or expands patterns to stored units. */
-async function withUnits(context: FleetContext, question: UnresolvedQuestion): Promise<WhatIfQuestion> {
+async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
   if (!('units' in question)) return question
   if (question.kind === 'remove') {
     const { units, unmatched } = await resolveUnits(context, question.units, { templates: true })
@@ -115,7 +127,7 @@ async function withUnits(context: FleetContext, question: UnresolvedQuestion): P
 
 function withMachineIds(question: WhatIfQuestion, { machines }: FleetSnapshot): WhatIfQuestion {
   if (!('machines' in question)) return question
-  const found = valueOrRefuse('No answer: ', findMachines(question.machines, machines))
+  const found = unwrapOrThrow('No answer: ', findMachines(question.machines, machines))
   return { ...question, machines: found.map(({ id }) => id) }
 }
 
@@ -132,13 +144,13 @@ function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly strin
 function answerChanges(asking: WhatIfRun, plan: Extract<WhatIfPlan, { kind: 'changes' }>): number {
   const { context, planner, snapshot, question, title, flags, style } = asking
   const { io } = context
-  for (const notice of plan.notices) printLog(context, 'WARN', submissionNoticeText(notice))
-  const consequences = consequencesOf(planner, plan, snapshot)
+  for (const notice of plan.notices) printLogLine(context, 'WARN', submissionNoticeText(notice))
+  const consequences = predictPlacementImpact(planner, plan, snapshot)
   if (flags.output === 'json') {
-    const facts = consequencesJson(consequences, snapshot.machines)
+    const facts = whatIfReportToJson(consequences, snapshot.machines)
     printJson(io, { question: { kind: question.kind, text: title }, consequences: facts })
-  } else if (flags.output === 'plain') io.stdout.write(plainConsequences(consequences))
-  else io.stdout.write(`${title}\n\n${renderConsequences(consequences, style)}`)
+  } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv(consequences))
+  else io.stdout.write(`${title}\n\n${renderWhatIfReport(consequences, style)}`)
   return flags.failOnUnplaced && consequences.unplaced.length > 0 ? exitCodes.failed : exitCodes.done
 }
 
@@ -148,19 +160,19 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   const progress = startProgress(io, clock)
   // Keep the result for every group of lost machines only with `--by`, which yields few groups.
   const keepsOutcomes = setNames(asking) !== undefined
-  const each: LossOutcome[] = []
-  function* steps(): Generator<LossProgress> {
-    for (const step of whatIfLost(planner, sets)) {
+  const each: MachineLossOutcome[] = []
+  function* steps(): Generator<LossSimulationProgress> {
+    for (const step of simulateMachineLosses(planner, sets)) {
       if (keepsOutcomes && step.latest !== undefined) each.push(step.latest)
       yield step
     }
   }
-  const onSlice = (step: LossProgress): void => progress.show(progressText(step))
+  const onSlice = (step: LossSimulationProgress): void => progress.show(progressText(step))
   const { last, isComplete } = await runCooperatively(steps(), { clock, signal, onSlice })
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
-  const answer = { last, isComplete, each, consequences: worst && consequencesOfLoss(planner, worst, snapshot) }
+  const answer = { last, isComplete, each, consequences: worst && predictMachineLossImpact(planner, worst, snapshot) }
   if (flags.output === 'json') printJson(io, setsJson(asking, answer))
   else io.stdout.write(flags.output === 'plain' ? plainSets(each, worst) : setsText(asking, answer))
   if (!isComplete) {
@@ -172,7 +184,7 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   return exitCodes.failed
 }
 
-const progressText = ({ done, total, failing, worst }: LossProgress): string => {
+const progressText = ({ done, total, failing, worst }: LossSimulationProgress): string => {
   const unplaced = worst?.outcome.newlyUnplaced.length ?? 0
   const so =
     failing === 0
@@ -182,10 +194,10 @@ const progressText = ({ done, total, failing, worst }: LossProgress): string => 
 }
 
 type SetsAnswer = {
-  readonly last: LossProgress
+  readonly last: LossSimulationProgress
   readonly isComplete: boolean
-  readonly each: readonly LossOutcome[]
-  readonly consequences: Consequences | undefined
+  readonly each: readonly MachineLossOutcome[]
+  readonly consequences: PlacementImpact | undefined
 }
 
 function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): string {
@@ -204,13 +216,20 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
   const name =
     nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${pluralize(cells.length, 'machine')})`
   const title = total === 1 ? '' : `\n${isComplete ? 'The worst' : 'The worst so far'}: ${name}\n`
-  return `${head}${title}\n${renderConsequences(consequences, style)}`
+  return `${head}${title}\n${renderWhatIfReport(consequences, style)}`
 }
 
-const countsOf = ({ outcome }: LossOutcome) => ({ moves: outcome.moves.length, unplaced: outcome.newlyUnplaced.length })
+const countsOf = ({ outcome }: MachineLossOutcome) => ({
+  moves: outcome.moves.length,
+  unplaced: outcome.newlyUnplaced.length,
+})
 
 /** The table with one row for each simulated group of lost machines, the worst outcome first. */
-function setsTable(each: readonly LossOutcome[], nameOf: (ids: readonly string[]) => string, style: TextStyle): string {
+function setsTable(
+  each: readonly MachineLossOutcome[],
+  nameOf: (ids: readonly string[]) => string,
+  style: TextStyle,
+): string {
   const rows = each
     .map((set) => ({ ...set, ...countsOf(set) }))
     .sort((one, other) => other.unplaced - one.unplaced || other.moves - one.moves)
@@ -218,7 +237,7 @@ function setsTable(each: readonly LossOutcome[], nameOf: (ids: readonly string[]
   return renderTruncatedTable(['SET', 'MACHINES', 'MOVES', 'WITHOUT A MACHINE'], rows, style)
 }
 
-function plainSets(each: readonly LossOutcome[], worst: LossOutcome | undefined): string {
+function plainSets(each: readonly MachineLossOutcome[], worst: MachineLossOutcome | undefined): string {
   const sets = each.length > 0 || worst === undefined ? each : [worst]
   return renderLines(sets.map((set) => ['set', set.machines.join(','), ...Object.values(countsOf(set))].join('\t')))
 }
@@ -227,7 +246,7 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: S
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
-  const setJson = (set: LossOutcome) => ({
+  const setJson = (set: MachineLossOutcome) => ({
     name: nameOf?.(set.machines) ?? null,
     machines: set.machines,
     ...countsOf(set),
@@ -237,6 +256,6 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: S
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
     worst: worst === undefined ? null : setJson(worst),
-    consequences: consequences === undefined ? null : consequencesJson(consequences, snapshot.machines),
+    consequences: consequences === undefined ? null : whatIfReportToJson(consequences, snapshot.machines),
   }
 }

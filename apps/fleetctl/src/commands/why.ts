@@ -9,22 +9,22 @@ import {
   didYouMean,
   explainUnit,
   type FleetSnapshot,
-  fileLineText,
   findMachine,
+  formatFileLine,
   machineLabel,
+  type PlacementDiagnosis,
   parseUnitArguments,
-  statesOf,
+  statesForUnit,
   submissionErrorLines,
-  type WhyAnswer,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { fullFlag, unitCompletions } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
-import { type TextStyle, textStyleFor } from '../print/text-style.ts'
-import { renderWhy, withLabeledMachines } from '../print/why-report.ts'
+import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { detectTextStyle, type TextStyle } from '../print/text-style.ts'
+import { renderUnitExplanation, replaceMachineIdsByLabels } from '../print/why-report.ts'
 
-export const command = fleetCommand({
+export const command = defineFleetCommand({
   usage: '[--machine MACHINE] UNIT',
   description:
     'Shows which machines can run the unit, and the line of the unit file that rules out the others.\n' +
@@ -37,11 +37,11 @@ export const command = fleetCommand({
   ],
   flags: {
     all: booleanFlag({ help: 'Name every machine, not only the first few' }),
-    full: fullFlag,
+    full: fullIdsFlag,
     machine: stringFlag({ placeholder: 'MACHINE', help: 'Show only what this machine says' }),
     output: outputFlag,
   },
-  completionsFrom: unitCompletions,
+  completionsFrom: unitCompletionArgs,
   quadlet: 'act',
   errorPrefix: ({ args }) => `Error explaining unit ${parseUnitArguments(args)[0]?.name}: `,
   run: async (context, { args, flags }) => {
@@ -49,33 +49,34 @@ export const command = fleetCommand({
     if (unit === undefined || args.length > 1) return printUsage(context, 'Name one unit', 'why hello.service')
     const explained = await explainUnit(context, unit, context.files)
     if (!explained.ok) {
-      if (explained.error !== 'not-found') return printRefusal(context, ...submissionErrorLines(explained.error))
+      if (explained.error !== 'not-found') return printErrorLines(context, ...submissionErrorLines(explained.error))
       const message = `Unit ${unit.name} does not exist, and there is no such file.`
-      return printRefusal(context, message, await didYouMean(context, unit), 'See "fleetctl list-unit-files".')
+      return printErrorLines(context, message, await didYouMean(context, unit), 'See "fleetctl list-unit-files".')
     }
     const { answer, snapshot } = explained.value
     const { machines } = snapshot
-    const id = flags.machine && valueOrRefuse('Nothing shown: ', findMachine(flags.machine, machines)).id
+    const id = flags.machine && unwrapOrThrow('Nothing shown: ', findMachine(flags.machine, machines)).id
     const reasons = answer.reasons.filter(({ machineId }) => machineId === id)
     const shown = id === '' ? answer : { ...answer, lines: answer.summary, reasons }
-    const style = textStyleFor(context, 'stdout', machines, flags)
+    const style = detectTextStyle(context, 'stdout', machines, flags)
     if (flags.output === 'json') printJson(context.io, jsonOf(shown, snapshot))
-    else if (flags.output === 'plain') printPlain(context, withLabeledMachines(shown, machines, flags.full), style)
-    else context.io.stdout.write(renderWhy(shown, statesOf(snapshot, shown.unit), style))
+    else if (flags.output === 'plain')
+      printPlain(context, replaceMachineIdsByLabels(shown, machines, flags.full), style)
+    else context.io.stdout.write(renderUnitExplanation(shown, statesForUnit(snapshot, shown.unit), style))
     return exitCodes.done
   },
 })
 
-function printPlain({ io }: FleetContext, { reasons }: WhyAnswer, { machines, full }: TextStyle): void {
+function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
   for (const { machineId, fits, rule, text, line } of reasons) {
-    const place = line === undefined ? '-' : fileLineText(line)
+    const place = line === undefined ? '-' : formatFileLine(line)
     const cells = [machineLabel(machineId, machines, { full }), fits ? 'yes' : 'no', rule, text, place]
     io.stdout.write(`${cells.join('\t')}\n`)
   }
 }
 
 const jsonOf = (
-  { unit, isSubmitted, situation, lines, machineId, reasons, remedies }: WhyAnswer,
+  { unit, isSubmitted, situation, lines, machineId, reasons, remedies }: PlacementDiagnosis,
   snapshot: FleetSnapshot,
 ): unknown => ({
   unit,
@@ -92,7 +93,7 @@ const jsonOf = (
     place: reason.line ?? null,
   })),
   remedies: remedies ?? null,
-  states: statesOf(snapshot, unit).map((state) => ({
+  states: statesForUnit(snapshot, unit).map((state) => ({
     machine: state.machineId,
     load: state.loadState,
     active: state.activeState,

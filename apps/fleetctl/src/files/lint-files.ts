@@ -38,7 +38,7 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
 }
 
 /** Lets lint check references to the units beside `files` and, with `thisMachine`, to this host's units and programs. */
-export async function lintContextFor(
+export async function createLintContext(
   files: readonly LintFile[],
   { thisMachine, systemdVersion }: { readonly thisMachine: boolean; readonly systemdVersion: number },
 ): Promise<LintContext> {

@@ -3,7 +3,7 @@
  */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { FoundDropIn, FoundFile, UnitFileReader } from '@cluster/fleet-ops'
+import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
@@ -58,12 +58,12 @@ async function readDropIns(
 }
 
 /** A symlink to /dev/null masks a lower-priority drop-in of the same name, and counts as empty. */
-function readDropIn(path: string): FoundFile {
+function readDropIn(path: string): FileReadResult {
   const isMask = tryOrUndefined(() => realpathSync(path)) === '/dev/null'
   return isMask ? { kind: 'text', text: '' } : readUnit(path)
 }
 
-function readUnit(path: string): FoundFile {
+function readUnit(path: string): FileReadResult {
   try {
     const found = statSync(path)
     if (found.isDirectory()) return unreadable('it is a folder', 'name the files in it, such as FOLDER/*.service')
@@ -75,7 +75,7 @@ function readUnit(path: string): FoundFile {
   }
 }
 
-function decode(bytes: Uint8Array): FoundFile {
+function decode(bytes: Uint8Array): FileReadResult {
   if (bytes.length > unitFileBytesMax) return tooLarge(bytes.length)
   try {
     return { kind: 'text', text: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes) }
@@ -85,7 +85,7 @@ function decode(bytes: Uint8Array): FoundFile {
 }
 
 /** Maps a file system error to `absent` or `unreadable`. Never throws. */
-export function classifyFileError(error: unknown): FoundFile {
+export function classifyFileError(error: unknown): FileReadResult {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   switch (code) {
     case 'ENOENT':
@@ -102,9 +102,9 @@ export function classifyFileError(error: unknown): FoundFile {
   }
 }
 
-const unreadable = (why: string, remedy: string): FoundFile => ({ kind: 'unreadable', why, remedy })
+const unreadable = (why: string, remedy: string): FileReadResult => ({ kind: 'unreadable', why, remedy })
 
-const tooLarge = (bytes: number): FoundFile =>
+const tooLarge = (bytes: number): FileReadResult =>
   unreadable(
     `it has ${bytes} bytes, and a unit has at most ${unitFileBytesMax}`,
     'check that it is the right file; keep data out of unit files',

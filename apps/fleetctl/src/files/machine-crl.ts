@@ -1,2 +1,2 @@
 /** A bundle entry of its own, so that it is loaded only with `--ca-file`. */
-export { machineCrlFile } from '@cluster/http'
+export { defaultCrlFileForCa } from '@cluster/http'

@@ -1,2 +1,2 @@
 /** A bundle entry of its own, so that only commands with Quadlet arguments load the translator. */
-export { type QuadletArguments, type QuadletUse, unitsForQuadlet } from '@cluster/fleet-ops/quadlet'
+export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from '@cluster/fleet-ops/quadlet'

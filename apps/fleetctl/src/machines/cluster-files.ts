@@ -8,18 +8,18 @@ import { join } from 'node:path'
 import { type CommandDeclaration, type CommandSummary, defineCommand, type Flags, stringFlag } from '@cluster/cli'
 import { defaultConfigFile } from '@cluster/fleet-api'
 import type { ClusterAuthority } from '@cluster/trust'
-import { machineFilesIn, openClusterAuthority } from '@cluster/trust/files'
+import { openClusterAuthority, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
 
 /** Where a machine keeps its configuration, its certificates and its store. */
-export const clusterFileFlags = {
+export const clusterPathFlags = {
   config: stringFlag({ placeholder: 'FILE', default: defaultConfigFile, help: 'Configuration of fleetd' }),
   dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
 }
 
 /** Declares a subcommand that needs root. Its errors are printed after `errorPrefix`, EACCES with the hint to run as root. */
-export const rootSubcommand = <F extends Flags>({
+export const defineRootOnlySubcommand = <F extends Flags>({
   name,
   summary,
   errorPrefix,
@@ -42,16 +42,21 @@ export const rootSubcommand = <F extends Flags>({
   }),
 })
 
-export type ClusterFolders = ReturnType<typeof clusterFoldersIn>
+export type ClusterPaths = ReturnType<typeof resolveClusterPaths>
 
 /** The paths of certificates, store and audit log below `--dir`. */
-export function clusterFoldersIn(directory: string) {
+export function resolveClusterPaths(directory: string) {
   const trust = join(directory, 'trust')
-  return { ...machineFilesIn(trust), trust, store: join(directory, 'store'), auditLog: join(directory, 'audit.log') }
+  return {
+    ...resolveTrustDirectoryPaths(trust),
+    trust,
+    store: join(directory, 'store'),
+    auditLog: join(directory, 'audit.log'),
+  }
 }
 
 /** Opens the cluster's CA. @throws FleetctlError if its files are not on this machine */
-export async function openLocalAuthority({ authority }: ClusterFolders): Promise<ClusterAuthority> {
+export async function openLocalClusterCa({ authority }: ClusterPaths): Promise<ClusterAuthority> {
   if (!existsSync(authority))
     throw settingsError(`there is no ${authority}`, 'use the machine on which "fleetctl cluster init" was run, as root')
   return await openClusterAuthority(authority)

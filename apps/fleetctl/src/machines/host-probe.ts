@@ -6,8 +6,8 @@ import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
-import { createHttpClient, headerOf } from '@cluster/http'
-import { machineFilesIn } from '@cluster/trust/files'
+import { createHttpClient, getHeader } from '@cluster/http'
+import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
 
@@ -21,7 +21,7 @@ async function withFleet<T>(context: Context, ask: (fleet: FleetClient) => Promi
 }
 
 /** Creates a probe of the local machine. */
-export const probeThisHost = (context: Context): HostProbe => ({
+export const createLocalHostProbe = (context: Context): HostProbe => ({
   hostName: hostname(),
   isRoot: process.getuid?.() === 0,
   read: (path) => orUndefined(readFile(path, 'utf8')),
@@ -42,14 +42,14 @@ export const probeThisHost = (context: Context): HostProbe => ({
     try {
       const response = await client.fetch({ url, timeToHeadersMs: 3000 })
       response.discard()
-      const aheadMs = Date.parse(headerOf(response.headers, 'date') ?? '') - Date.now() || 0
+      const aheadMs = Date.parse(getHeader(response.headers, 'date') ?? '') - Date.now() || 0
       return { status: response.status, aheadMs }
     } catch (error) {
       return asError(error)
     }
   },
   parseConfig: parseFleetConf,
-  trustFilesIn: machineFilesIn,
+  trustFilesIn: resolveTrustDirectoryPaths,
   askFleetd: () =>
     withFleet(context, async (fleet) => (await fleet.listMachines(context.signal)).length).catch(asError),
   peerUrls: async () => {

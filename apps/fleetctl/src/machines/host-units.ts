@@ -1,2 +1,2 @@
 /** A bundle entry of its own, so that only `adopt` loads it. */
-export { readHostUnits, takeOver } from '@cluster/systemd'
+export { readHostUnits, takeOverHostUnit } from '@cluster/systemd'

@@ -35,12 +35,13 @@ export const readMachineId = (folder = '/etc'): string | undefined =>
   tryOrUndefined(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
 /** Creates the parent directory of `path`. Errors are ignored; ssh reports them when it needs the directory. */
-export const makeFolderFor = (path: string): void => tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
+export const createParentDirectory = (path: string): void =>
+  tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
 /**
  * Maps machine IDs to the state directories of local process supervisors. Skips those without a readable `machine-id`.
  */
-export function findProcessMachines(folders: readonly string[]): ReadonlyMap<string, string> {
+export function mapSupervisorDirsByMachine(folders: readonly string[]): ReadonlyMap<string, string> {
   const entries = folders.map((folder) => [readMachineId(folder) ?? '', folder] as const)
   return new Map(entries.filter(([id]) => id !== ''))
 }

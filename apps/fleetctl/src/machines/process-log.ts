@@ -1,2 +1,2 @@
 /** A bundle entry of its own, because few commands need @cluster/supervisor. */
-export { readProcessDescription, readProcessJournal } from '@cluster/supervisor'
+export { readProcessJournal, readUnitDescription } from '@cluster/supervisor'

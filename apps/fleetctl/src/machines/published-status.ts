@@ -2,19 +2,19 @@
 
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import {
+  findLogHost,
   formatJournalShort,
-  isUp,
-  logHostOf,
+  isUnitRunning,
   machineLabel,
   machinesById,
-  reasonDetails,
-  storedSource,
+  renderFailureDetails,
+  storedUnitSource,
   type UnitLogLine,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
 /** The state directory of a machine's process supervisor (used instead of systemd), if `--process-dir` lists it. */
-export async function supervisorDirOf(
+export async function findSupervisorDir(
   { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
 ): Promise<string | undefined> {
@@ -47,8 +47,8 @@ export async function printPublishedStatus(
   ])
   const description =
     filledIn ?? options.findLast((option) => option.section === 'Unit' && option.name === 'Description')?.value
-  const isActive = state !== undefined && isUp(state)
-  const [text = '', ...details] = reasonWithoutLog(unit, state)
+  const isActive = state !== undefined && isUnitRunning(state)
+  const [text = '', ...details] = renderUnitFailureReason(unit, state)
   const rows = [
     ['Loaded', state?.loadState ?? 'unknown: its machine has published nothing yet'],
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
@@ -60,7 +60,7 @@ export async function printPublishedStatus(
   for (const [label = '', value] of rows) {
     io.stdout.write(`${label.padStart(11)}${label === '' ? ' ' : ':'} ${value}\n`)
   }
-  const machine = logHostOf(machineId, machines)
+  const machine = findLogHost(machineId, machines)
   let isFirst = true
   for await (const entry of log) {
     io.stdout.write(`${isFirst ? '\n' : ''}${formatJournalShort(entry, machine)}\n`)
@@ -73,7 +73,9 @@ export async function printPublishedStatus(
  * Formats the agent's reason why the unit failed or waits, if any. Its log lines are dropped, because `status` prints
  * the log.
  */
-export function reasonWithoutLog(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
+export function renderUnitFailureReason(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
   const reason = state?.report?.reason
-  return reason === undefined ? [] : [reason.text, ...reasonDetails({ ...reason, log: [] }, storedSource(unit))]
+  return reason === undefined
+    ? []
+    : [reason.text, ...renderFailureDetails({ ...reason, log: [] }, storedUnitSource(unit))]
 }

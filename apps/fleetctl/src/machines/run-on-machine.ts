@@ -7,7 +7,7 @@ import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { machineLabel, machinesById, readMachines, shortMachineId } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { printRefusal } from '../print/messages.ts'
+import { printErrorLines } from '../print/messages.ts'
 import { knownHostsFile, shellQuoted, sshCommandLine } from './ssh.ts'
 
 type Argv = readonly [string, ...string[]]
@@ -19,11 +19,11 @@ export const sshFailedExitCode = 255
 export async function runOnMachine(context: FleetContext, id: string, argv: Argv, port: number): Promise<number> {
   if ((await context.host.machineId()) === id) {
     const exitCode = await context.runProgram(argv, context.signal)
-    return exitCode ?? printRefusal(context, `There is no ${argv[0]} on this computer. Is it a systemd machine?`)
+    return exitCode ?? printErrorLines(context, `There is no ${argv[0]} on this computer. Is it a systemd machine?`)
   }
   const machine = (await readMachines(context)).get(id)
   if (machine === undefined) {
-    return printRefusal(
+    return printErrorLines(
       context,
       `Error getting machine IP: machine ${shortMachineId(id)} is not among the machines that are up`,
       'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.',

@@ -5,7 +5,7 @@
 
 import { createStoreApi } from '@cluster/fleet'
 import { FleetApiError, type FleetClient } from '@cluster/fleet-api'
-import { createFleetClient, handlerTransport } from '@cluster/fleet-api/internal'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import type { ClientTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
@@ -21,13 +21,13 @@ type StoreAddress = {
 }
 
 /** Creates the client without connecting. @throws KvClientError `kv-client/invalid-endpoint` */
-export function openStore(
+export function createStoreClient(
   { settings, clock }: Pick<Context, 'settings' | 'clock'>,
   { endpoints, socketPath, tls }: StoreAddress,
 ): FleetClient & AsyncDisposable {
   const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.requestTimeout * 1000, clock }
   const kv = connectEtcd(options)
-  const client = clientOfStore(kv, { prefix: settings.etcdKeyPrefix, clock, endpoint: endpoints.join(',') })
+  const client = createStoreBackedClient(kv, { prefix: settings.etcdKeyPrefix, clock, endpoint: endpoints.join(',') })
   return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }
 }
 
@@ -38,12 +38,12 @@ type StoreClientOptions = {
   readonly endpoint: string
 }
 
-export function clientOfStore(kv: Kv, { prefix, clock, endpoint }: StoreClientOptions): FleetClient {
+export function createStoreBackedClient(kv: Kv, { prefix, clock, endpoint }: StoreClientOptions): FleetClient {
   let failure: unknown
   const onFailure = (error: unknown): void => {
     failure = error
   }
-  const send = handlerTransport(createStoreApi({ kv, prefix, version, clock, onFailure }))
+  const send = createInProcessTransport(createStoreApi({ kv, prefix, version, clock, onFailure }))
   return createFleetClient(endpoint, async (request) => {
     const answer = await send(request)
     // Report the store's own error instead of an HTTP 5xx, since no fleetd is involved.

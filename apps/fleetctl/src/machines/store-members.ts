@@ -9,10 +9,10 @@ import { systemRandom } from '@cluster/prelude/system'
  */
 const timeoutMs = 15_000
 
-export type StoreMembers = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
+export type StoreMemberUrls = { readonly peerUrls: readonly string[]; readonly clientUrls: readonly string[] }
 
 /** Lists the store's members. With `peerUrl`, first adds this machine as a member. @throws V2ApiError */
-export async function joinStoreMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMembers> {
+export async function joinAndListMembers(store: string, tls: ClientTls, peerUrl?: string): Promise<StoreMemberUrls> {
   await using api = apiOf(store, tls)
   const all = await api.members.list()
   const peerUrls = all.flatMap((member) => member.peerUrls)
@@ -23,7 +23,7 @@ export async function joinStoreMembers(store: string, tls: ClientTls, peerUrl?: 
 }
 
 /** Removes the machine's store member, if it has one. @throws V2ApiError */
-export async function removeFromStore(store: string, tls: ClientTls, machine: string): Promise<void> {
+export async function removeMachineFromStore(store: string, tls: ClientTls, machine: string): Promise<void> {
   await using api = apiOf(store, tls)
   const member = (await api.members.list()).find(({ name }) => name === machine)
   if (member !== undefined) await api.members.remove(member.id)

@@ -5,10 +5,10 @@
 
 import { exitCodes } from '@cluster/cli'
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
-import { journalFormats, type LogLocation, logHostOf } from '@cluster/fleet-ops'
+import { findLogHost, journalFormats, type LogLocation } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { printRefusal, printStderr } from '../print/messages.ts'
-import { supervisorDirOf } from './published-status.ts'
+import { printErrorLines, printStderr } from '../print/messages.ts'
+import { findSupervisorDir } from './published-status.ts'
 import { runOnMachine } from './run-on-machine.ts'
 
 export type LogRequest = {
@@ -24,7 +24,7 @@ export type LogRequest = {
 
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
 export async function printUnitLog(context: FleetContext, place: LogLocation, request: LogRequest): Promise<number> {
-  const folder = await supervisorDirOf(context, place.machineId)
+  const folder = await findSupervisorDir(context, place.machineId)
   if (folder !== undefined) return await printSupervisorLog(context, place, request, folder)
   const { lines = 'all', sinceMs, follow, output, sudo, sshPort } = request
   const isElsewhere = !sudo && (await context.host.machineId()) !== place.machineId
@@ -45,9 +45,9 @@ async function printSupervisorLog(
   const render = journalFormats.get(output)
   if (render === undefined) {
     const message = `The log of ${unit} cannot be printed as "${output}": its fleetd runs units as processes`
-    return printRefusal({ io }, message, `Use --output with one of ${[...journalFormats.keys()].join(', ')}.`)
+    return printErrorLines({ io }, message, `Use --output with one of ${[...journalFormats.keys()].join(', ')}.`)
   }
-  const machine = logHostOf(machineId, await fleet.listMachines(signal))
+  const machine = findLogHost(machineId, await fleet.listMachines(signal))
   for await (const entry of host.readProcessLog({ ...query, directory, unit, signal })) {
     io.stdout.write(`${render(entry, machine)}\n`)
   }
@@ -65,9 +65,9 @@ async function printApiLog(
 ): Promise<boolean> {
   const { io, fleet, clock, signal } = context
   const render = journalFormats.get(output)
-  const first = render && (await readApiLog(context, unit, { lines, afterMs: sinceMs, machineId }))
+  const first = render && (await fetchUnitLogViaApi(context, unit, { lines, afterMs: sinceMs, machineId }))
   if (render === undefined || first === undefined) return false
-  const machine = logHostOf(machineId, await fleet.listMachines(signal))
+  const machine = findLogHost(machineId, await fleet.listMachines(signal))
   const print = (found: readonly FleetLogLine[]): void => {
     for (const line of found) io.stdout.write(`${render({ ...line, unit }, machine)}\n`)
   }
@@ -80,7 +80,7 @@ async function printApiLog(
     await clock.sleep(pollMs, signal)
     signal.throwIfAborted()
     // Keep following through a short outage of the machine or of fleetd.
-    const next = (await readApiLog(context, unit, { lines: apiLinesMax, afterMs, machineId })) ?? []
+    const next = (await fetchUnitLogViaApi(context, unit, { lines: apiLinesMax, afterMs, machineId })) ?? []
     print(next)
     afterMs = next.at(-1)?.timeMs ?? afterMs
   }
@@ -88,7 +88,7 @@ async function printApiLog(
 }
 
 /** Requests log lines from fleetd. Any API error yields `undefined`, so that the caller falls back to SSH. */
-export async function readApiLog(
+export async function fetchUnitLogViaApi(
   { io, fleet, signal }: FleetContext,
   unit: string,
   query: FleetLogQuery,

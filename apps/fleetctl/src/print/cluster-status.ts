@@ -1,7 +1,7 @@
 /** `fleetctl status` without a unit: the health of the whole cluster on one screen. Not in the original. */
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
-import type { FleetStore } from '@cluster/fleet-api'
+import type { FleetStoreMembership } from '@cluster/fleet-api'
 import {
   type ClusterStatus,
   explainedUnitsMax,
@@ -57,7 +57,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
   ]
 }
 
-function storeLine({ mayFail, members }: FleetStore): string {
+function storeLine({ mayFail, members }: FleetStoreMembership): string {
   const state = mayFail < 0 ? `no changes until ${-mayFail} more can be reached` : `${mayFail || 'none'} may fail`
   return `${pluralize(members.length, 'store member')}: ${state}`
 }

@@ -1,28 +1,34 @@
 /** Formats lint findings as compiler-style text and as JSON. */
 
-import type { Paint } from '@cluster/cli'
+import type { TerminalColors } from '@cluster/cli'
 import { pluralize } from '@cluster/fleet-ops'
-import { type LintFile, type LintFinding, type LintOmission, omissionText, parseUnitFile } from '@cluster/unit-file'
+import {
+  describeOmittedFindings,
+  type LintFile,
+  type LintFinding,
+  type OmittedFindings,
+  parseUnitFile,
+} from '@cluster/unit-file'
 
 type LintReport = {
   readonly files: readonly LintFile[]
   readonly findings: readonly LintFinding[]
   /** For each file, the findings that were cut off, for example by `--max-findings`. */
-  readonly omissions: readonly LintOmission[]
+  readonly omissions: readonly OmittedFindings[]
   /** `findings` and `omissions`, restricted to the severities that `--severity` selects. */
   readonly shown: readonly LintFinding[]
-  readonly shownOmissions: readonly LintOmission[]
+  readonly shownOmissions: readonly OmittedFindings[]
 }
 
 /** Formats the findings, then one line for each file with omitted findings. */
-export function renderLintReport({ files, shown, shownOmissions }: LintReport, paint: Paint): string {
+export function renderLintReport({ files, shown, shownOmissions }: LintReport, paint: TerminalColors): string {
   const linesOf = ({ text }: LintFile) =>
     parseUnitFile(text).blocks.flatMap(({ lines }) => lines.map((line) => line.text))
   const lines = new Map(files.map((file) => [file.path, linesOf(file)]))
   const findings = shown.map((finding) => renderFinding(finding, lines.get(finding.path) ?? [], paint))
   const omissions = shownOmissions.map((omission) => {
     const remedy = omission.why === undefined ? ' (--max-findings 0 tells all)' : ''
-    return `${paint.bold(`${omission.path}:`)} ${omissionText(omission)}${remedy}\n`
+    return `${paint.bold(`${omission.path}:`)} ${describeOmittedFindings(omission)}${remedy}\n`
   })
   return [...findings, ...omissions].join('')
 }
@@ -33,7 +39,7 @@ const columnsMax = 160
 function renderFinding(
   { id, severity, path, range, message, remedy, fix }: LintFinding,
   lines: readonly string[],
-  paint: Paint,
+  paint: TerminalColors,
 ): string {
   const { start, end } = range
   const word = severity === 'error' ? paint.bad(severity) : severity === 'info' ? paint.dim(severity) : severity
@@ -68,7 +74,7 @@ const printable = (text: string): string =>
 
 /** Formats the totals: `2 errors, 1 warning in 3 files; --fix can repair 1`, plus the number of hidden findings. */
 export function renderLintSummary({ files, findings, shown, omissions, shownOmissions }: LintReport): string {
-  const omitted = (some: readonly LintOmission[]): number =>
+  const omitted = (some: readonly OmittedFindings[]): number =>
     some.reduce((sum, { counts }) => sum + counts.error + counts.warning + counts.info, 0)
   const count = (severity: LintFinding['severity']): number =>
     findings.filter((finding) => finding.severity === severity).length +
@@ -83,7 +89,7 @@ export function renderLintSummary({ files, findings, shown, omissions, shownOmis
 }
 
 /** Represents omitted findings in the JSON list, with the keys of a finding and the ID `omitted`. */
-export const omissionJson = (omission: LintOmission): unknown => ({
+export const omittedFindingsToJson = (omission: OmittedFindings): unknown => ({
   id: 'omitted',
   severity: omission.counts.error > 0 || omission.why !== undefined ? 'error' : 'warning',
   path: omission.path,
@@ -91,7 +97,7 @@ export const omissionJson = (omission: LintOmission): unknown => ({
   column: 1,
   endLine: 1,
   endColumn: 1,
-  message: omissionText(omission),
+  message: describeOmittedFindings(omission),
   remedy: omission.why === undefined ? '--max-findings 0 tells all' : 'check that it is the right file',
   fix: null,
 })
@@ -104,7 +110,7 @@ const rangeJson = ({ start, end }: LintFinding['range']) => ({
 })
 
 /** A finding as JSON. The keys are a stable interface. */
-export function findingJson({ id, severity, path, range, message, remedy, fix }: LintFinding): unknown {
+export function lintFindingToJson({ id, severity, path, range, message, remedy, fix }: LintFinding): unknown {
   const edits = fix?.edits.map((edit) => ({ ...rangeJson(edit.range), text: edit.text }))
   return { id, severity, path, ...rangeJson(range), message, remedy, fix: fix ? { title: fix.title, edits } : null }
 }

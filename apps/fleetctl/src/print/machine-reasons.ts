@@ -1,7 +1,7 @@
 /** Formats for a terminal why machines can or cannot run a unit. Machines with the same reason are grouped. */
 
 import { wrapText } from '@cluster/cli'
-import { fileLineText, type MachineReason, pluralize, type ReasonGroup } from '@cluster/fleet-ops'
+import { formatFileLine, type MachinePlacementReason, type PlacementReasonGroup, pluralize } from '@cluster/fleet-ops'
 
 type ReasonStyle = {
   /** Returns the label of a machine. */
@@ -17,10 +17,13 @@ type ReasonStyle = {
 const namedMax = 3
 
 /** Formats each group of machines: the placement reason, the unit file line that caused it, and the machines. */
-export const renderReasons = (groups: readonly ReasonGroup[], style: ReasonStyle): string =>
+export const renderPlacementReasons = (groups: readonly PlacementReasonGroup[], style: ReasonStyle): string =>
   groups.map((group) => renderGroup(group, style)).join('')
 
-function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, indent = '' }: ReasonStyle): string {
+function renderGroup(
+  { fits, rule, reasons }: PlacementReasonGroup,
+  { cell, all, width, indent = '' }: ReasonStyle,
+): string {
   const inner = `${indent}  `
   const shown = all ? reasons : reasons.slice(0, namedMax)
   const left = reasons.length - shown.length
@@ -39,8 +42,8 @@ function renderGroup({ fits, rule, reasons }: ReasonGroup, { cell, all, width, i
 }
 
 /** The unit file line that caused a group's placement reason. If several files have it, shows the first and a count. */
-function linesOf(reasons: readonly MachineReason[]): readonly string[] {
-  const lines = new Set(reasons.flatMap(({ line }) => (line === undefined ? [] : [fileLineText(line)])))
+function linesOf(reasons: readonly MachinePlacementReason[]): readonly string[] {
+  const lines = new Set(reasons.flatMap(({ line }) => (line === undefined ? [] : [formatFileLine(line)])))
   const [first] = lines
   if (first === undefined) return []
   return [lines.size === 1 ? first : `${first} (and ${lines.size - 1} more files say the same)`]

@@ -1,7 +1,7 @@
 /** Errors and other messages on stderr, with the original fleetctl's wording where scripts may depend on it. */
 
 import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
-import { isFleetApiError, orUnsupported } from '@cluster/fleet-api'
+import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { Context } from '../context.ts'
 
@@ -16,7 +16,7 @@ export const settingsError = (message: string, hint?: string): FleetctlError =>
   new FleetctlError('fleetctl/invalid-settings', message, { hint })
 
 /** The value of a successful result. @throws FleetctlError `fleetctl/refused`, with `prefix` and the result's error */
-export function valueOrRefuse<Value>(prefix: string, result: Result<Value, string>): Value {
+export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, string>): Value {
   if (result.ok) return result.value
   throw new FleetctlError('fleetctl/refused', `${prefix}${result.error}`)
 }
@@ -25,10 +25,10 @@ export function valueOrRefuse<Value>(prefix: string, result: Result<Value, strin
  * Awaits a request that the original fleetd does not support. @throws FleetctlError `fleetctl/refused` if it is
  * unsupported
  */
-export async function requireRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
-  const reply = await orUnsupported(request)
+export async function requireSupportedRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
+  const reply = await catchUnsupportedRoute(request)
   const reason = 'this fleetd is the original one, or older than this fleetctl'
-  return valueOrRefuse(`Cannot ${verb}: `, reply === 'unsupported' ? err(reason) : ok(reply))
+  return unwrapOrThrow(`Cannot ${verb}: `, reply === 'unsupported' ? err(reason) : ok(reply))
 }
 
 type Failure = {
@@ -72,16 +72,16 @@ export const printStderr = ({ io }: Output, ...lines: readonly (string | undefin
   io.stderr.write(renderLines(lines))
 
 /** Prints why a command cannot go on, and returns exit code 1. */
-export function printRefusal(context: Output, ...lines: readonly (string | undefined)[]): number {
+export function printErrorLines(context: Output, ...lines: readonly (string | undefined)[]): number {
   printStderr(context, ...lines)
   return exitCodes.failed
 }
 
 /** Prints the error after `prefix` (`fleetctl/refused` has its own), then its cause and remedy. Returns exit code 1. */
 export function printFailure(context: Output, prefix: string, error: unknown): number {
-  if (isClusterError(error, 'fleetctl/refused')) return printRefusal(context, error.message)
+  if (isClusterError(error, 'fleetctl/refused')) return printErrorLines(context, error.message)
   const { message, more } = describeFailure(error)
-  return printRefusal(context, `${prefix}${message}`, ...more)
+  return printErrorLines(context, `${prefix}${message}`, ...more)
 }
 
 /** Prints a usage error and returns exit code 2. @param example valid arguments, without the program's name */
@@ -99,7 +99,7 @@ export function printHint({ io }: Output, text: string | undefined): void {
 }
 
 /** Writes a line in the original's log format, in local time: `2006/01/02 15:04:05 LEVEL source: text`. */
-export function printLog({ io, clock }: Pick<Context, 'io' | 'clock'>, level: 'INFO' | 'WARN', text: string): void {
+export function printLogLine({ io, clock }: Pick<Context, 'io' | 'clock'>, level: 'INFO' | 'WARN', text: string): void {
   const now = new Date(clock.nowMs())
   const two = (value: number): string => String(value).padStart(2, '0')
   const date = [now.getFullYear(), two(now.getMonth() + 1), two(now.getDate())].join('/')

@@ -9,14 +9,14 @@ import {
   machineLabel,
   machinesById,
   pluralize,
-  primaryState,
+  primaryUnitState,
   runOperation,
   type UnitStatus,
   type WaitGoal,
   type WaitingEvent,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { describeFailure, printRefusal, printStderr } from './messages.ts'
+import { describeFailure, printErrorLines, printStderr } from './messages.ts'
 
 /** The length of one attempt of `--block-attempts`. */
 export const blockAttemptMs = 2000
@@ -55,7 +55,7 @@ export async function runWithProgress<Event extends { readonly kind: string }, V
 }
 
 function delayText(status: UnitStatus): string {
-  const state = primaryState(status)
+  const state = primaryUnitState(status)
   if (state !== undefined)
     return `: ${state.report?.reason?.text ?? `systemd says ${state.activeState} (${state.subState})`}`
   return status.unit !== undefined && status.unit.machineId === undefined ? ': no machine has it yet' : ''
@@ -72,10 +72,10 @@ export function printAbortedWait(context: FleetContext, intent: string, error: u
     return exitCodes.interrupted
   }
   const { message, more } = describeFailure(error)
-  return printRefusal(context, `Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`)
+  return printErrorLines(context, `Error waiting for units: ${message}`, ...more, `Your request stands: ${intent}.`)
 }
 
-export type MachineLabels = {
+export type MachineLabelCache = {
   /** Returns a function that formats each of these machine IDs as `ID/IP`. */
   readonly of: (machineIds: readonly string[]) => Promise<(machineId: string) => string>
   /** ` on MACHINE`, ` on 3 machines`, or the empty string for none. */
@@ -83,9 +83,9 @@ export type MachineLabels = {
 }
 
 /** Caches the list of machines, and reads it again when a machine is missing from it (docs/rules/fleet.md trap 57). */
-export function createMachineLabels({ fleet, signal }: FleetContext): MachineLabels {
+export function createMachineLabelCache({ fleet, signal }: FleetContext): MachineLabelCache {
   let machines: MachinesById = new Map()
-  const of: MachineLabels['of'] = async (machineIds) => {
+  const of: MachineLabelCache['of'] = async (machineIds) => {
     if (machineIds.some((id) => !machines.has(id)))
       machines = machinesById(await emptyOnError(fleet.listMachines(signal)))
     return (machineId) => machineLabel(machineId, machines)

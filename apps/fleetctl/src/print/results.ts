@@ -1,9 +1,9 @@
 /** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
-import { exitCodes, type Io, type OutputForm, printJson } from '@cluster/cli'
+import { exitCodes, type Io, type OutputFormat, printJson } from '@cluster/cli'
 import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from './messages.ts'
-import type { MachineLabels } from './progress.ts'
+import type { MachineLabelCache } from './progress.ts'
 
 /** The result for one unit. The JSON keys are a stable interface. */
 type UnitResult = {
@@ -19,7 +19,7 @@ type UnitResult = {
   readonly reason: string | null
 }
 
-export type UnitResults = Disposable & {
+export type UnitResultCollector = Disposable & {
   /** Prints a line of text output; does nothing with `--output json`. */
   readonly line: (text: string) => void
   readonly note: (unit: string, change: Partial<Omit<UnitResult, 'unit'>>) => void
@@ -31,7 +31,7 @@ const unchanged = { action: 'unchanged', targetState: null, currentState: null, 
  * Collects each unit's result. With `--output json` they are printed on disposal, so a failure still reports partial
  * results.
  */
-export function collectResults(io: Io, form: OutputForm): UnitResults {
+export function createUnitResultCollector(io: Io, form: OutputFormat): UnitResultCollector {
   const byUnit = new Map<string, UnitResult>()
   return {
     line: (text) => {
@@ -47,9 +47,9 @@ export function collectResults(io: Io, form: OutputForm): UnitResults {
 }
 
 /** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
-export async function printNotFound(
+export async function printUnitsNotFound(
   context: FleetContext,
-  results: UnitResults,
+  results: UnitResultCollector,
   { units, unmatched }: ResolvedUnits,
   found: ReadonlyMap<string, unknown>,
 ): Promise<number> {
@@ -64,8 +64,8 @@ export async function printNotFound(
 
 /** Prints the original's `Unit NAME STATE on MACHINE`. */
 export async function printUnitState(
-  results: UnitResults,
-  labels: MachineLabels,
+  results: UnitResultCollector,
+  labels: MachineLabelCache,
   { unit, currentState = '', machineId }: Extract<StartEvent, { kind: 'reached' }>,
 ): Promise<void> {
   results.note(unit, { currentState, machine: machineId ?? null })

@@ -6,33 +6,36 @@
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
+  deriveUnitFailureReason,
   isRestartRefused,
   type PendingUnit,
-  primaryState,
-  reasonLines,
+  primaryUnitState,
+  renderFailureReasons,
   type StartEvent,
-  statesOf,
-  targetStateOf,
-  unitReasonOf,
+  statesForUnit,
+  targetStateByVerb,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printHint, printStderr } from './messages.ts'
-import { blockAttemptMs, type MachineLabels } from './progress.ts'
-import { printUnitState, type UnitResults } from './results.ts'
-import { textStyleFor } from './text-style.ts'
-import { renderWhy } from './why-report.ts'
+import { blockAttemptMs, type MachineLabelCache } from './progress.ts'
+import { printUnitState, type UnitResultCollector } from './results.ts'
+import { detectTextStyle } from './text-style.ts'
+import { renderUnitExplanation } from './why-report.ts'
 
 type StartOutput = {
   readonly verb: 'load' | 'start'
-  readonly results: UnitResults
-  readonly labels: MachineLabels
+  readonly results: UnitResultCollector
+  readonly labels: MachineLabelCache
   readonly timeoutMs: number | undefined
 }
 
 type EventOf<Kind> = Extract<StartEvent, { kind: Kind }>
 
-export function createStartPrinter(context: FleetContext, output: StartOutput): (event: StartEvent) => Promise<void> {
+export function createStartEventPrinter(
+  context: FleetContext,
+  output: StartOutput,
+): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
   /**
    * Failures on machines that run the original fleetd. Like the original fleetctl, print them together after the wait.
@@ -65,7 +68,7 @@ export function createStartPrinter(context: FleetContext, output: StartOutput): 
         results.note(event.unit, { action: 'failed', reason: 'stopped or destroyed by somebody else' })
         return printStderr(
           context,
-          `${event.unit} is no longer to be ${targetStateOf[verb]}: somebody else has stopped or destroyed it`,
+          `${event.unit} is no longer to be ${targetStateByVerb[verb]}: somebody else has stopped or destroyed it`,
         )
       case 'unschedulable':
         results.note(event.unit, { reason: event.answer.lines[0] ?? null })
@@ -89,7 +92,7 @@ function printUnschedulable(
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
   context.io.stderr.write(
-    renderWhy(answer, statesOf(snapshot, unit), textStyleFor(context, 'stderr', snapshot.machines)),
+    renderUnitExplanation(answer, statesForUnit(snapshot, unit), detectTextStyle(context, 'stderr', snapshot.machines)),
   )
   if (!isGlobal)
     printStderr(context, `It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`)
@@ -104,14 +107,15 @@ async function printResults(
     results.flatMap(({ state, outcome }) => (outcome.kind === kind && state.report !== undefined ? [state] : []))
   const style = { cell: await output.labels.of(results.map(({ state }) => state.machineId)), source }
   const [failed, ended] = [statesWith('failed'), statesWith('ended')]
-  if (failed[0] !== undefined) output.results.note(unit, { action: 'failed', reason: unitReasonOf(failed[0]).text })
+  if (failed[0] !== undefined)
+    output.results.note(unit, { action: 'failed', reason: deriveUnitFailureReason(failed[0]).text })
   const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined
   const notRunning = failed.filter((state) => !isRestartRefused(state))
   printStderr(
     context,
-    ...reasonLines(`${unit} runs as before`, failed.filter(isRestartRefused), style),
-    ...reasonLines(`${unit} failed`, notRunning, style),
-    ...reasonLines(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
+    ...renderFailureReasons(`${unit} runs as before`, failed.filter(isRestartRefused), style),
+    ...renderFailureReasons(`${unit} failed`, notRunning, style),
+    ...renderFailureReasons(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
     ...ended
       .filter((state) => !hasReason(state))
       .map(({ machineId }) => `${unit} is done: it ran on ${style.cell(machineId)} and ended with success`),
@@ -131,8 +135,8 @@ function printTimedOut(
   const launched: FleetUnitState[] = []
   let firstUnreported: string | undefined
   for (const { name, status } of units) {
-    const state = primaryState(status)
-    const reason = state === undefined ? 'no machine has it yet' : unitReasonOf(state).text
+    const state = primaryUnitState(status)
+    const reason = state === undefined ? 'no machine has it yet' : deriveUnitFailureReason(state).text
     results.note(name, { action: 'failed', reason })
     if (state?.report !== undefined) {
       const goal = verb === 'start' ? 'up' : 'loaded'
@@ -140,7 +144,7 @@ function printTimedOut(
     } else if (state !== undefined && status.unit?.currentState === 'launched') launched.push(state)
     else {
       firstUnreported ??= name
-      errors.push(`timed out waiting for unit ${name} to report state ${targetStateOf[verb]}`)
+      errors.push(`timed out waiting for unit ${name} to report state ${targetStateByVerb[verb]}`)
     }
   }
   if (firstUnreported === undefined) return launched
@@ -172,7 +176,7 @@ function printOriginalFailures(
     const { name } = state
     printHint(
       context,
-      `${name}: ${unitReasonOf(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`,
+      `${name}: ${deriveUnitFailureReason(state).text}; see "fleetctl status ${name}" and "fleetctl journal ${name}"`,
     )
   }
 }

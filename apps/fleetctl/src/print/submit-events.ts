@@ -13,14 +13,14 @@ import {
   suggestArgument,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { describeFailure, printFailure, printHint, printLog, printStderr } from './messages.ts'
+import { describeFailure, printFailure, printHint, printLogLine, printStderr } from './messages.ts'
 import { runWithProgress } from './progress.ts'
-import type { UnitResults } from './results.ts'
+import type { UnitResultCollector } from './results.ts'
 
 /** Submits the units and prints the progress. @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
   context: FleetContext,
-  results: UnitResults,
+  results: UnitResultCollector,
   options: Omit<SubmitOptions, 'files'>,
 ): Promise<readonly SubmittedUnit[] | number> {
   let exitCode: number = exitCodes.failed
@@ -47,7 +47,7 @@ const errorPrefixes = {
 
 async function printSubmitEvent(
   context: FleetContext,
-  results: UnitResults,
+  results: UnitResultCollector,
   verb: SubmittingVerb,
   event: SubmitEvent,
 ): Promise<void> {
@@ -61,7 +61,7 @@ async function printSubmitEvent(
       const text = submissionNoticeText(event.notice)
       if (event.notice.kind === 'same') return results.line(text)
       const isLogged = ['problem', 'unknown-key', 'cr-lf'].includes(event.notice.kind)
-      return isLogged ? printLog(context, 'WARN', text) : printStderr(context, text)
+      return isLogged ? printLogLine(context, 'WARN', text) : printStderr(context, text)
     }
     case 'rejected': {
       const { message, more, hint: remedy } = submissionErrorText(event.error)
@@ -70,7 +70,7 @@ async function printSubmitEvent(
       return printHint(context, remedy)
     }
     case 'daemon-warning':
-      return printLog(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
+      return printLogLine(context, 'WARN', `Unit ${event.unit}: ${event.text}`)
     case 'sent': {
       const { unit, action, targetState } = event
       return results.note(unit, { action, targetState, currentState: 'inactive' })

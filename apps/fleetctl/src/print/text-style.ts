@@ -1,12 +1,12 @@
 /** How reports are laid out on one stream: colours, machine labels, width and truncation. */
 
-import { type Paint, paintFor, renderTable } from '@cluster/cli'
+import { createTerminalColors, renderTable, type TerminalColors } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
 import type { Context } from '../context.ts'
 
 export type TextStyle = {
   readonly machines: MachinesById
-  readonly paint: Paint
+  readonly paint: TerminalColors
   /** Show whole machine IDs. */
   readonly full: boolean
   /** Show every item of a list, not only the first few. */
@@ -16,14 +16,14 @@ export type TextStyle = {
 }
 
 /** The style for stdout or stderr, from the stream's terminal and the flags `--full`, `--all` and `--no-color`. */
-export function textStyleFor(
+export function detectTextStyle(
   { io, settings }: Pick<Context, 'io' | 'settings'>,
   stream: 'stdout' | 'stderr',
   machines: MachinesById = new Map(),
   { full = false, all = false } = {},
 ): TextStyle {
   const sink = io[stream]
-  const paint = paintFor(sink, io.env, { noColor: settings.noColor })
+  const paint = createTerminalColors(sink, io.env, { noColor: settings.noColor })
   return { machines, paint, full, all, width: sink.isTerminal ? (sink.columns ?? 80) : undefined }
 }
 

@@ -2,29 +2,29 @@
 
 import { wrapText } from '@cluster/cli'
 import {
-  type Consequences,
-  fileLineText,
+  type ClusterLoadSummary,
+  formatFileLine,
   groupBy,
   joinTruncated,
-  type LoadSummary,
   type MachinesById,
   machineLabel,
+  type PlacementImpact,
   pluralize,
   type UnplacedUnit,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import { renderReasons } from './machine-reasons.ts'
+import { renderPlacementReasons } from './machine-reasons.ts'
 import { renderTruncatedTable, type TextStyle } from './text-style.ts'
 
 /** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
-export type ConsequencesStyle = TextStyle & { readonly isDrain: boolean }
+export type WhatIfReportStyle = TextStyle & { readonly isDrain: boolean }
 
 /** Show reasons for at most this many groups of unschedulable units. */
 const reasonedMax = 5
 const namedMax = 5
 
 /** Formats all predicted changes, unschedulable units first. */
-export function renderConsequences(consequences: Consequences, style: ConsequencesStyle): string {
+export function renderWhatIfReport(consequences: PlacementImpact, style: WhatIfReportStyle): string {
   const { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
   const hasEnded = ended.length === 1 ? 'has ended, and does not run again' : 'have ended, and do not run again'
   const parts = [
@@ -42,7 +42,7 @@ export function renderConsequences(consequences: Consequences, style: Consequenc
   return parts.filter((part) => part !== '').join('\n')
 }
 
-function renderUnplaced(unplaced: readonly UnplacedUnit[], style: ConsequencesStyle): string {
+function renderUnplaced(unplaced: readonly UnplacedUnit[], style: WhatIfReportStyle): string {
   const { paint, all, width, isDrain } = style
   if (unplaced.length === 0) return `${paint.good('Every unit that has a machine would still have one.')}\n`
   const isOne = unplaced.length === 1
@@ -68,7 +68,7 @@ const groupUnplaced = (unplaced: readonly UnplacedUnit[]) =>
     return JSON.stringify([lines, said])
   })
 
-function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: ConsequencesStyle): readonly string[] {
+function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: WhatIfReportStyle): readonly string[] {
   const { machines, paint, full, all, width } = style
   const [first] = group
   const names = joinTruncated(
@@ -82,16 +82,16 @@ function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: C
     ...first.lines.map((line) =>
       wrapText(withMachineLabels(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
     ),
-    renderReasons(first.reasons, { cell: cellOf(style), all, width, indent: '    ' }),
+    renderPlacementReasons(first.reasons, { cell: cellOf(style), all, width, indent: '    ' }),
   ]
 }
 
 const cellOf =
-  ({ machines, full }: ConsequencesStyle) =>
+  ({ machines, full }: WhatIfReportStyle) =>
   (id: string): string =>
     machines.has(id) ? machineLabel(id, machines, { full }) : id
 
-function renderMoves(moves: Consequences['moves'], style: ConsequencesStyle): string {
+function renderMoves(moves: PlacementImpact['moves'], style: WhatIfReportStyle): string {
   if (moves.length === 0) return 'No unit moves.\n'
   const cell = cellOf(style)
   const rows = moves.map(({ unit, from, to }) => [from === undefined ? '-' : cell(from), cell(to), unit])
@@ -105,9 +105,10 @@ function renderMoves(moves: Consequences['moves'], style: ConsequencesStyle): st
 }
 
 /** The table of units per machine, before and after: lost and new machines first, then the busiest. */
-function renderLoads(loads: Consequences['loads'], style: ConsequencesStyle): string {
+function renderLoads(loads: PlacementImpact['loads'], style: WhatIfReportStyle): string {
   if (loads.length === 0) return ''
-  const isThroughout = ({ before, after }: Consequences['loads'][number]): boolean => before !== null && after !== null
+  const isThroughout = ({ before, after }: PlacementImpact['loads'][number]): boolean =>
+    before !== null && after !== null
   const sorted = [...loads].sort(
     (one, other) => Number(isThroughout(one)) - Number(isThroughout(other)) || (other.after ?? 0) - (one.after ?? 0),
   )
@@ -116,15 +117,15 @@ function renderLoads(loads: Consequences['loads'], style: ConsequencesStyle): st
   return renderTruncatedTable(['MACHINE', 'UNITS BEFORE', 'AFTER'], rows, style)
 }
 
-function renderSummary(before: LoadSummary, after: LoadSummary, style: ConsequencesStyle): string {
+function renderSummary(before: ClusterLoadSummary, after: ClusterLoadSummary, style: WhatIfReportStyle): string {
   const cell = cellOf(style)
-  const words = ({ machines, units, busiest }: LoadSummary): string =>
+  const words = ({ machines, units, busiest }: ClusterLoadSummary): string =>
     `${pluralize(units, 'unit')} on ${pluralize(machines, 'machine')}` +
     (busiest === undefined ? '' : `, at most ${busiest.units} (${cell(busiest.machine)})`)
   return `Before: ${words(before)}\nAfter:  ${words(after)}\n`
 }
 
-function namesOf(what: string, units: readonly string[], { all, width }: ConsequencesStyle): string {
+function namesOf(what: string, units: readonly string[], { all, width }: WhatIfReportStyle): string {
   if (units.length === 0) return ''
   const text = `${pluralize(units.length, 'unit')} ${what}: ${joinTruncated(units, all ? Infinity : namedMax)}`
   return wrapText(text, { width, hanging: '  ' })
@@ -133,7 +134,7 @@ function namesOf(what: string, units: readonly string[], { all, width }: Consequ
 /**
  * One tab-separated line for each unit that moves, each unschedulable unit, and each machine whose unit count changes.
  */
-export function plainConsequences({ moves, unplaced, loads }: Consequences): string {
+export function renderWhatIfTsv({ moves, unplaced, loads }: PlacementImpact): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),
     ...unplaced.map(({ unit }) => ['unplaced', unit]),
@@ -143,8 +144,8 @@ export function plainConsequences({ moves, unplaced, loads }: Consequences): str
 }
 
 /** The predicted placement changes for `--output json`. Scripts rely on these keys. */
-export const consequencesJson = (
-  { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: Consequences,
+export const whatIfReportToJson = (
+  { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: PlacementImpact,
   machines: MachinesById,
 ): unknown => ({
   moves: moves.map(({ unit, from, to }) => ({ unit, from: from ?? null, to })),
@@ -156,7 +157,7 @@ export const consequencesJson = (
       fits,
       rule,
       text: all[0].text,
-      place: all[0].line === undefined ? null : fileLineText(all[0].line),
+      place: all[0].line === undefined ? null : formatFileLine(all[0].line),
       machines: all.map(({ machineId }) => machineId),
     })),
   })),

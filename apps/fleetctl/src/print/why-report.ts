@@ -3,22 +3,26 @@
 import { wrapText } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
-  groupReasons,
+  groupPlacementReasons,
   joinTruncated,
-  type MachineReason,
+  type MachinePlacementReason,
   type MachinesById,
   machineLabel,
+  type PlacementDiagnosis,
   pluralize,
-  reasonDetails,
-  type TestedRemedy,
-  type WhyAnswer,
+  renderFailureDetails,
+  type VerifiedPlacementFix,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import { renderReasons } from './machine-reasons.ts'
+import { renderPlacementReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'
 
 /** Replaces the full machine IDs in the texts of a `fleetctl why` result by `ID/IP` labels. */
-export function withLabeledMachines(answer: WhyAnswer, machines: MachinesById, full: boolean): WhyAnswer {
+export function replaceMachineIdsByLabels(
+  answer: PlacementDiagnosis,
+  machines: MachinesById,
+  full: boolean,
+): PlacementDiagnosis {
   const celled = (text: string): string => withMachineLabels(text, machines, { full })
   const { summary, reasons, remedies } = answer
   return {
@@ -32,31 +36,38 @@ export function withLabeledMachines(answer: WhyAnswer, machines: MachinesById, f
 /**
  * Formats the summary, the unit's current states, why each machine can or cannot run it, and changes that would help.
  */
-export function renderWhy(answer: WhyAnswer, states: readonly FleetUnitState[], style: TextStyle): string {
+export function renderUnitExplanation(
+  answer: PlacementDiagnosis,
+  states: readonly FleetUnitState[],
+  style: TextStyle,
+): string {
   const { machines, paint, full, all, width } = style
-  const { summary, reasons, machineId, remedies, source } = withLabeledMachines(answer, machines, full)
+  const { summary, reasons, machineId, remedies, source } = replaceMachineIdsByLabels(answer, machines, full)
   const cell = (id: string): string => machineLabel(id, machines, { full })
   const [head = '', ...more] = summary
-  const isHere = ({ machineId: id, fits }: MachineReason): boolean => fits && id === machineId
+  const isHere = ({ machineId: id, fits }: MachinePlacementReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
   return [
     `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
     ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
     ...states.flatMap((state) => {
       const line = wrapText(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
-      const details = state.report?.reason === undefined ? [] : reasonDetails(state.report.reason, source)
+      const details = state.report?.reason === undefined ? [] : renderFailureDetails(state.report.reason, source)
       return [
         isTrouble(state) ? `${paint.bad(line.trimEnd())}\n` : line,
         ...details.map((detail) => wrapText(detail, { width, indent: '  ', hanging: '    ' })),
       ]
     }),
     ...(elsewhere.length > 0 ? ['\n'] : []),
-    renderReasons(groupReasons(elsewhere), { cell, all, width }),
+    renderPlacementReasons(groupPlacementReasons(elsewhere), { cell, all, width }),
     ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }
 
-function renderRemedies(remedies: readonly TestedRemedy[], { paint, all, width }: TextStyle): readonly string[] {
+function renderRemedies(
+  remedies: readonly VerifiedPlacementFix[],
+  { paint, all, width }: TextStyle,
+): readonly string[] {
   const shown = all ? remedies : firstOfEachKind(remedies)
   const left = remedies.length - shown.length
   return [
@@ -72,12 +83,12 @@ function renderRemedies(remedies: readonly TestedRemedy[], { paint, all, width }
 /** Show at most this many remedies of one kind: a large cluster offers the same change for every machine. */
 const ofOneKindMax = 2
 
-const firstOfEachKind = (remedies: readonly TestedRemedy[]): readonly TestedRemedy[] =>
+const firstOfEachKind = (remedies: readonly VerifiedPlacementFix[]): readonly VerifiedPlacementFix[] =>
   remedies.filter(
     ({ kind }, index) => remedies.slice(0, index).filter((other) => other.kind === kind).length < ofOneKindMax,
   )
 
-function remedyText({ text, moves, unplaced }: TestedRemedy): string {
+function remedyText({ text, moves, unplaced }: VerifiedPlacementFix): string {
   const price = [
     ...(moves === 0 ? [] : [`${pluralize(moves, 'other unit')} ${moves === 1 ? 'moves' : 'move'}`]),
     ...(unplaced.length === 0 ? [] : [`then without a machine: ${joinTruncated(unplaced, 3)}`]),

@@ -1,17 +1,20 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
 import { booleanFlag, type Command, exitCodes, outputFlag } from '@cluster/cli'
-import { activateUnits, targetStateOf } from '@cluster/fleet-ops'
+import { activateUnits, targetStateByVerb } from '@cluster/fleet-ops'
 import type { Context } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
-import { unitsCommand } from '../fleet-command.ts'
-import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
-import { collectResults } from '../print/results.ts'
-import { createStartPrinter } from '../print/start-events.ts'
+import { defineUnitsCommand } from '../fleet-command.ts'
+import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { createUnitResultCollector } from '../print/results.ts'
+import { createStartEventPrinter } from '../print/start-events.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
 
 /** Declares `load` or `start`, which differ only in their target state and their help. */
-export const activationCommand = (verb: 'load' | 'start', help: Pick<Command<Context>, 'description' | 'examples'>) =>
-  unitsCommand({
+export const defineLoadOrStartCommand = (
+  verb: 'load' | 'start',
+  help: Pick<Command<Context>, 'description' | 'examples'>,
+) =>
+  defineUnitsCommand({
     ...help,
     usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
     flags: {
@@ -24,13 +27,18 @@ export const activationCommand = (verb: 'load' | 'start', help: Pick<Command<Con
     },
     quadlet: 'start',
     run: async (context, { args, flags }) => {
-      using results = collectResults(context.io, flags.output)
+      using results = createUnitResultCollector(context.io, flags.output)
       const units = await submitAndPrint(context, results, { verb, args, replace: flags.replace })
       if (typeof units === 'number') return units
       const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
-      const print = createStartPrinter(context, { verb, results, labels: createMachineLabels(context), timeoutMs })
-      const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateOf[verb]}; fleet keeps trying`
+      const print = createStartEventPrinter(context, {
+        verb,
+        results,
+        labels: createMachineLabelCache(context),
+        timeoutMs,
+      })
+      const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
       return await runWithProgress(context, activateUnits(context, units, options), print).then(
         (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
         (error: unknown) => printAbortedWait(context, intent, error),

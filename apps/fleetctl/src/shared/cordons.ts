@@ -6,25 +6,28 @@
 import { exitCodes, printJson } from '@cluster/cli'
 import type { FleetCordon } from '@cluster/fleet-api'
 import { findMachines, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
-import { machineCompletions, outputFlags } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printFailure, printUsage, requireRoute, valueOrRefuse } from '../print/messages.ts'
+import { machineCompletionArgs, outputFlags } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printFailure, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 
 /** Declares `cordon` or `uncordon`. @param remark the last line of its description */
 export const cordonCommand = (verb: 'cordon' | 'uncordon', remark: string, example: string) =>
-  fleetCommand({
+  defineFleetCommand({
     usage: 'MACHINE...',
     description: `A machine is known by its ID, the beginning of its ID, its address or its host name.\n${remark}`,
     examples: [{ line: `fleetctl ${verb} m1`, about: example }],
     flags: outputFlags,
-    completionsFrom: machineCompletions,
+    completionsFrom: machineCompletionArgs,
     errorPrefix: 'Error reading the machines: ',
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       if (args.length === 0) return printUsage(context, 'Name one machine or more', `${verb} 1a000000`)
-      const [up, cordons] = await Promise.all([readMachines(context), requireRoute(verb, fleet.listCordons(signal))])
+      const [up, cordons] = await Promise.all([
+        readMachines(context),
+        requireSupportedRoute(verb, fleet.listCordons(signal)),
+      ])
       const known = withAway(up, cordons)
-      const ids = valueOrRefuse('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
+      const ids = unwrapOrThrow('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
       const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
       let exitCode: number = exitCodes.done
       try {

@@ -1,27 +1,32 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
 import { type Command, exitCodes, outputFlag } from '@cluster/cli'
 import {
-  findStates,
+  deriveUnitFailureReason,
+  findUnitStates,
   findUnits,
   isActive,
-  reasonLines,
+  renderFailureReasons,
   resolveUnits,
   type StopEvent,
   stopUnits,
-  unitReasonOf,
 } from '@cluster/fleet-ops'
 import type { Context, FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
-import { unitsCommand } from '../fleet-command.ts'
+import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printStderr } from '../print/messages.ts'
-import { blockTimeoutMs, createMachineLabels, printAbortedWait, runWithProgress } from '../print/progress.ts'
-import { collectResults, printNotFound, printUnitState, type UnitResults } from '../print/results.ts'
+import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import {
+  createUnitResultCollector,
+  printUnitState,
+  printUnitsNotFound,
+  type UnitResultCollector,
+} from '../print/results.ts'
 
 type Verb = 'stop' | 'unload'
 
 /** Declares `stop` or `unload`, which differ only in their target state and their help. */
-export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'description' | 'examples'>) =>
-  unitsCommand({
+export const defineStopOrUnloadCommand = (verb: Verb, help: Pick<Command<Context>, 'description' | 'examples'>) =>
+  defineUnitsCommand({
     ...help,
     usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
     flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
@@ -29,9 +34,9 @@ export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'de
       const { io, fleet, signal } = context
       const named = await resolveUnits(context, args)
       const names = named.units.map(({ name }) => name)
-      const [known, states] = await Promise.all([findUnits(fleet, names, signal), findStates(fleet, names, signal)])
-      using results = collectResults(io, flags.output)
-      const exitCode = await printNotFound(context, results, named, known)
+      const [known, states] = await Promise.all([findUnits(fleet, names, signal), findUnitStates(fleet, names, signal)])
+      using results = createUnitResultCollector(io, flags.output)
+      const exitCode = await printUnitsNotFound(context, results, named, known)
       const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
       const print = createStopPrinter(context, results, verb, timeoutMs)
@@ -51,9 +56,9 @@ export const deactivationCommand = (verb: Verb, help: Pick<Command<Context>, 'de
     },
   })
 
-function createStopPrinter(context: FleetContext, results: UnitResults, verb: Verb, timeoutMs = 0) {
+function createStopPrinter(context: FleetContext, results: UnitResultCollector, verb: Verb, timeoutMs = 0) {
   const past = verb === 'stop' ? 'stopped' : 'unloaded'
-  const labels = createMachineLabels(context)
+  const labels = createMachineLabelCache(context)
   const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {
     results.note(unit, { action: 'failed', reason: reason ?? null })
     printStderr(context, ...lines)
@@ -89,7 +94,11 @@ function createStopPrinter(context: FleetContext, results: UnitResults, verb: Ve
       case 'stop-failed': {
         const { unit, states } = event
         const cell = await labels.of(states.map(({ machineId }) => machineId))
-        return fail(unit, reasonLines(`${unit} was not ${past}`, states, { cell }), states.map(unitReasonOf)[0]?.text)
+        return fail(
+          unit,
+          renderFailureReasons(`${unit} was not ${past}`, states, { cell }),
+          states.map(deriveUnitFailureReason)[0]?.text,
+        )
       }
       case 'machine-lost': {
         const line = `${event.unit} cannot be ${past}${await labels.on([event.machineId])}: that machine is lost.`
@@ -102,7 +111,7 @@ function createStopPrinter(context: FleetContext, results: UnitResults, verb: Ve
         for (const { name, status } of event.timedOut) {
           const state = status.states.find(isActive)
           const on = state === undefined ? '' : await labels.on([state.machineId])
-          const reason = state === undefined ? 'fleet has not taken it in yet' : unitReasonOf(state).text
+          const reason = state === undefined ? 'fleet has not taken it in yet' : deriveUnitFailureReason(state).text
           const line = `${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`
           fail(name, [line], reason)
         }

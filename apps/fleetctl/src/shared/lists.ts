@@ -14,30 +14,30 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import {
+  compileUnitGlob,
   findMachines,
-  isPattern,
+  findSimilarUnitNames,
+  isGlobPattern,
   type MachinesById,
-  nearestNames,
   parseUnitArguments,
-  unitMatcher,
 } from '@cluster/fleet-ops'
 import { nearestWords } from '@cluster/prelude'
 import type { Context, FleetContext } from '../context.ts'
-import { fullFlag, noLegendFlag, watchFlag } from '../flags.ts'
-import { fleetCommand } from '../fleet-command.ts'
-import { printFailure, printRefusal, printUsage, valueOrRefuse } from '../print/messages.ts'
+import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 /** The cells of a row, by the name of their column in `--fields`. */
 export type ListColumns<Row> = Readonly<Record<string, (row: Row) => string>>
 
 /** Builds the heading and the cells of a table. Duplicate fields are kept. */
-export const tableOf = <Row>(columns: ListColumns<Row>, fields: readonly string[], rows: readonly Row[]) => ({
+export const buildListTable = <Row>(columns: ListColumns<Row>, fields: readonly string[], rows: readonly Row[]) => ({
   heading: fields.map((field) => field.toUpperCase()),
   rows: rows.map((row) => fields.map((field) => columns[field]?.(row) ?? '')),
 })
 
 /** Declares a command that prints a list, and prints it again after each change if `--watch` is given. */
-export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Flag<boolean> }>({
+export const defineListCommand = <F extends Flags & { fields: Flag<string>; watch: Flag<boolean> }>({
   columns,
   printError = (context, error) => printFailure(context, 'Error retrieving list of units from repository: ', error),
   run,
@@ -46,7 +46,7 @@ export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Fla
   readonly columns: ListColumns<never>
   readonly printError?: (context: FleetContext, error: unknown) => number
 }): Command<Context> =>
-  fleetCommand<F>({
+  defineFleetCommand<F>({
     ...declaration,
     isEndless: ({ watch }) => watch,
     run: async (context, invocation) => {
@@ -56,7 +56,7 @@ export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Fla
         const message = fields === '' ? 'Must define output format' : `Invalid key in output format: "${unknown}"`
         // For this error the original fleetctl exits with 1. It has no `--watch`, so with that flag it is a usage error
         // (exit 2).
-        return (watch ? printUsage : printRefusal)(context, message)
+        return (watch ? printUsage : printErrorLines)(context, message)
       }
       const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))
       return await (watch ? (await import('../watched-list.ts')).watchList(list, context) : list(context))
@@ -66,7 +66,7 @@ export const listCommand = <F extends Flags & { fields: Flag<string>; watch: Fla
 /** The flags of a list of units, from its default columns and the help of `--fields` and `--state`. */
 export const unitListFlags = (defaultFields: string, fieldsHelp: string, stateHelp: string) => ({
   fields: stringFlag({ placeholder: 'LIST', default: defaultFields, help: fieldsHelp }),
-  full: fullFlag,
+  full: fullIdsFlag,
   machine: listFlag({ placeholder: 'MACHINE', help: 'Show only units on this machine' }),
   noLegend: noLegendFlag,
   output: outputFlag,
@@ -102,10 +102,10 @@ export function filterUnitRows<Row extends { readonly name: string; readonly mac
     const [message, suggestions] = [`--state is "${unknown}": no unit is ever in it`, nearestWords(unknown, seen)]
     return { exitCode: printUsageError(io, { message, suggestions }, `fleetctl ${command} --help`) }
   }
-  const ids = new Set(valueOrRefuse('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))
-  const named = parseUnitArguments(args.filter((arg) => !isPattern(arg)))
+  const ids = new Set(unwrapOrThrow('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))
+  const named = parseUnitArguments(args.filter((arg) => !isGlobPattern(arg)))
   const names = new Set(named.map(({ name }) => name))
-  const patterns = args.filter(isPattern).map(unitMatcher)
+  const patterns = args.filter(isGlobPattern).map(compileUnitGlob)
   const rows = all.filter(
     (row) =>
       (args.length === 0 || names.has(row.name) || patterns.some((matches) => matches(row.name))) &&
@@ -115,7 +115,7 @@ export function filterUnitRows<Row extends { readonly name: string; readonly mac
   const units = new Set(all.map(({ name }) => name))
   const absent = named.filter(({ name }) => !units.has(name))
   for (const unit of absent) {
-    const [near] = nearestNames(unit, [...units])
+    const [near] = findSimilarUnitNames(unit, [...units])
     io.stderr.write(`${missing(unit.name)}${near === undefined ? '' : `; did you mean ${near}?`}\n`)
   }
   return { rows, exitCode: absent.length > 0 ? exitCodes.failed : exitCodes.done }

@@ -8,13 +8,13 @@ import { kvctlError } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'
 
 /** Exits with 1 if there is damage. A torn tail is only a warning, because the store repairs it at start-up. */
-export const check = kvctlCommand({
+export const checkDataDirCommand = kvctlCommand({
   usage: 'DIR',
   description: 'Reads everything and changes nothing. Exits with 1 if there is damage.',
   examples: [{ line: 'kvctl check /backup/today', about: 'Is the backup complete?' }],
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
-    const directory = requireDirectory(args)
+    const directory = requireDirectoryArgument(args)
     const inspection = inspectDirectory(directory)
     const { findings, store } = await checkDirectory(directory, inspection)
     const isDamaged = findings.some(({ severity }) => severity === 'error')
@@ -34,7 +34,7 @@ export const check = kvctlCommand({
 })
 
 /** Returns the single operand, a directory. @throws KvctlError */
-export function requireDirectory(args: readonly string[]): string {
+export function requireDirectoryArgument(args: readonly string[]): string {
   const [directory, ...others] = args
   if (directory === undefined || others.length > 0) throw kvctlError('Provide a single data directory')
   return directory

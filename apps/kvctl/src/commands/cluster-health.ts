@@ -4,12 +4,12 @@
  * @see docs/rules/etcd-v2.md §7.5
  */
 
-import { booleanFlag, untilReaderGone } from '@cluster/cli'
+import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { describeUnreachable } from '../failure.ts'
-import { openApi, totalDeadline } from '../open-api.ts'
+import { createEtcdV2Client, totalTimeoutSignal } from '../open-api.ts'
 
 const pauseMs = 10_000
 
@@ -22,13 +22,15 @@ export const clusterHealth = kvctlCommand({
   argsMax: 0,
   run: async (context, { flags }) =>
     flags.forever
-      ? await untilReaderGone(context.io, context.signal, (signal) => look({ ...context, signal }, { isForever: true }))
+      ? await runUntilStdoutCloses(context.io, context.signal, (signal) =>
+          look({ ...context, signal }, { isForever: true }),
+        )
       : await look(context, { isForever: false }),
 })
 
 async function look(context: Context, { isForever }: { readonly isForever: boolean }): Promise<number> {
-  await using api = await openApi(context)
-  const members = await api.members.list({ signal: totalDeadline(context) }).catch((error: unknown) => {
+  await using api = await createEtcdV2Client(context)
+  const members = await api.members.list({ signal: totalTimeoutSignal(context) }).catch((error: unknown) => {
     context.io.stdout.write('cluster may be unhealthy: failed to list members\n')
     throw error
   })

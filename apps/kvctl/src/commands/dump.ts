@@ -1,21 +1,21 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
 import type { Command, Compare } from '@cluster/kv-store/v2'
-import { type ByteString, textOf } from '@cluster/prelude'
+import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'
 import { decodeLogEntry, inspectDirectory } from '../data-directory.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { reportFormatFlag } from '../flags.ts'
-import { requireDirectory } from './check.ts'
+import { requireDirectoryArgument } from './check.ts'
 
 /** Prints one line per item, or one JSON object. If there is damage, prints the readable part and exits with 1. */
-export const dump = kvctlCommand({
+export const dumpDataDirCommand = kvctlCommand({
   usage: 'DIR',
   description: 'Only reads files, so the store may be running. A write in progress looks damaged.',
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
-    const directory = requireDirectory(args)
+    const directory = requireDirectoryArgument(args)
     const write = flags.output === 'json' ? writeJson : writeText
     const inspection = inspectDirectory(directory)
     write(inspection, (text) => context.io.stdout.write(text))
@@ -90,10 +90,10 @@ const timeOf = (timeMs: number): string =>
 /** Makes a Raft log entry's command readable: decodes byte strings to text and omits password hashes. */
 function shown(command: Command): Readonly<Record<string, unknown>> {
   const hasSecret = 'path' in command && command.path.startsWith('/2/users/')
-  const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : textOf(bytes))
+  const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : decodeUtf8ByteString(bytes))
   return {
     ...command,
-    ...('path' in command ? { path: textOf(command.path) } : {}),
+    ...('path' in command ? { path: decodeUtf8ByteString(command.path) } : {}),
     ...('value' in command ? { value: value(command.value) } : {}),
     ...('compare' in command ? { compare: comparison(command.compare, value) } : {}),
   }

@@ -1,12 +1,12 @@
 /** `exec-watch`: spawns a program on each change of a key, without waiting for the previous one. */
 
-import { type Invocation, untilReaderGone } from '@cluster/cli'
+import { type Invocation, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { badArgument } from '../failure.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
-import { withApi } from '../open-api.ts'
+import { withEtcdV2Client } from '../open-api.ts'
 
 const execWatchFlags = { afterIndex: afterIndexFlag, recursive: recursiveFlag }
 
@@ -25,7 +25,7 @@ export const execWatch = kvctlCommand({
   flags: execWatchFlags,
   keepsTerminator: true,
   run: (context, invocation) =>
-    untilReaderGone(context.io, context.signal, (signal) => follow({ ...context, signal }, invocation)),
+    runUntilStdoutCloses(context.io, context.signal, (signal) => follow({ ...context, signal }, invocation)),
 })
 
 async function follow(context: Context, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
@@ -34,7 +34,7 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
   const afterIndex = flags.afterIndex === 0n ? 0n : flags.afterIndex + 1n
   const { io, signal } = context
   let failure: number | undefined
-  const exit = await withApi(context, async ({ keys }) => {
+  const exit = await withEtcdV2Client(context, async ({ keys }) => {
     try {
       for await (const event of keys.watch(key, { isRecursive: flags.recursive, afterIndex, signal })) {
         if (event.node.isDirectory) {

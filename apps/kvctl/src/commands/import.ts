@@ -8,12 +8,12 @@ import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
 import { type Context, exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
-import { keysOfSnapshot } from '../etcd-04-snapshot.ts'
+import { parseEtcd04SnapshotKeys } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
-import { kvctlError, refusalOf } from '../failure.ts'
+import { asServerErrorResponse, kvctlError } from '../failure.ts'
 import { goIntegerFlag } from '../flags.ts'
-import { type ImportedKey, keysOfNode, keysOfStore } from '../imported-keys.ts'
-import { requestTimeoutOf, totalDeadline, withApi } from '../open-api.ts'
+import { type ImportedKey, walkNodeKeys, walkStoreKeys } from '../imported-keys.ts'
+import { requestTimeoutMsFromFlags, totalTimeoutSignal, withEtcdV2Client } from '../open-api.ts'
 import { writeDataDirectory } from '../write-data-directory.ts'
 
 const importFlags = {
@@ -60,7 +60,7 @@ export const importKeys = kvctlCommand({
 
 async function takeOver({ io, clock }: Context, directory: string, to: string): Promise<number> {
   const found = readEtcdDirectory(directory)
-  const count = [...keysOfStore(found.store)].filter(({ value }) => value !== undefined).length
+  const count = [...walkStoreKeys(found.store)].filter(({ value }) => value !== undefined).length
   await writeDataDirectory(to, found, clock.nowMs())
   io.stdout.write(`${count} keys copied from ${directory} to ${to}, with users, roles and indexes\n`)
   if (count === 0) io.stderr.write(noKeys)
@@ -72,7 +72,7 @@ const noKeys =
 
 async function importDirectory(context: Context, flags: ImportFlags, directory: string): Promise<number> {
   const { store } = readEtcdDirectory(directory)
-  const exit = await write(context, flags, directory, [...keysOfStore(store)])
+  const exit = await write(context, flags, directory, [...walkStoreKeys(store)])
   const users = store.childrenOf('/2/users') ?? []
   if (users.length > 0) {
     const hint = 'a running store does not accept their password hashes; copy them with --to NEW-DIRECTORY'
@@ -88,26 +88,26 @@ async function importFrom(context: Context, flags: ImportFlags, url: string): Pr
   const { hidden } = flags
   await using source = createV2Api({
     endpoints: [url],
-    requestTimeoutMs: requestTimeoutOf(context),
+    requestTimeoutMs: requestTimeoutMsFromFlags(context),
     random: context.random,
   })
   const roots: V2Node[] = []
   for (const key of ['/', ...(hidden.length === 0 ? [hiddenByFleet] : hidden)]) {
-    const options = { isRecursive: true, isQuorum: true, signal: totalDeadline(context) }
+    const options = { isRecursive: true, isQuorum: true, signal: totalTimeoutSignal(context) }
     const found = await source.keys.get(key, options).catch((error: unknown) => {
       if (key === hiddenByFleet && hasErrorCode(error, keyNotFound)) return undefined
       throw error
     })
     if (found !== undefined) roots.push(found.node)
   }
-  const keys = roots.flatMap((root) => [...keysOfNode(root)])
+  const keys = roots.flatMap((root) => [...walkNodeKeys(root)])
   return await write(context, flags, url, keys)
 }
 
 const [keyNotFound, notAFile] = [100, 102]
 
 function hasErrorCode(error: unknown, errorCode: number): boolean {
-  const refusal = refusalOf(error)
+  const refusal = asServerErrorResponse(error)
   return refusal?.kind === 'keys' && refusal.errorCode === errorCode
 }
 
@@ -116,7 +116,7 @@ async function importSnapshot(context: Context, flags: ImportFlags): Promise<num
   if (file === '') return refuse(context, 'no snapshot file provided (use --snap)')
   const text = await readFile(file, 'utf8').catch(() => undefined)
   if (text === undefined) return refuse(context, `cannot read snapshot file ${file}`)
-  const keys = keysOfSnapshot(text, flags.hidden)
+  const keys = parseEtcd04SnapshotKeys(text, flags.hidden)
   if (!keys.ok) return refuse(context, `cannot recover the snapshot file: ${keys.error}`)
   return await write(context, flags, `snapshot ${file}`, keys.value)
 }
@@ -134,7 +134,7 @@ async function write(
 ): Promise<number> {
   const { io } = context
   const workers = Math.min(1000, Math.max(1, Number(flags.c)))
-  return await withApi(context, async (api) => {
+  return await withEtcdV2Client(context, async (api) => {
     io.stdout.write(`starting to import ${source} with ${workers} clients\n`)
     // Create directories first, in order: writing a child first would create its parent implicitly, without a TTL.
     const directories = imported.filter(({ value }) => value === undefined)
@@ -150,7 +150,7 @@ async function copy(context: Context, { keys }: V2Api, queue: Iterable<ImportedK
   for (const { key, value, expiresMs } of queue) {
     const ttlSeconds = expiresMs === undefined ? 0 : Math.ceil((expiresMs - context.clock.nowMs()) / 1000)
     if (expiresMs !== undefined && ttlSeconds <= 0) continue
-    const options = { ttlSeconds, signal: totalDeadline(context) }
+    const options = { ttlSeconds, signal: totalTimeoutSignal(context) }
     const isDirectory = value === undefined
     await keys.set(key, value ?? '', { ...options, isDirectory }).catch((error: unknown) => {
       // For a directory, this error means that it exists already.

@@ -6,21 +6,25 @@
 
 import { booleanFlag, type CommandGroup, type Flags } from '@cluster/cli'
 import { isV2ApiError, type V2Member } from '@cluster/kv-client'
-import { type AdminDeclaration, adminCommand } from '../admin-command.ts'
+import { type AdminCommandDeclaration, adminCommand } from '../admin-command.ts'
 import type { Context } from '../command.ts'
-import { describeFailure, kvctlError, refusalOf } from '../failure.ts'
+import { asServerErrorResponse, describeFailure, kvctlError } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
 /**
  * Declares a `member` subcommand. As in etcdctl, HTTP 404, 409, 410 and 5xx print the server's message, others only the
  * status.
  */
-const memberCommand = <F extends Flags>(name: string, summary: string, { run, ...declaration }: AdminDeclaration<F>) =>
+const memberCommand = <F extends Flags>(
+  name: string,
+  summary: string,
+  { run, ...declaration }: AdminCommandDeclaration<F>,
+) =>
   adminCommand<F>(name, summary, {
     ...declaration,
     run: (...given) =>
       run(...given).catch((error: unknown) => {
-        const { status = 500 } = refusalOf(error) ?? {}
+        const { status = 500 } = asServerErrorResponse(error) ?? {}
         throw [404, 409, 410].includes(status) || status >= 500 ? error : kvctlError(`unexpected status code ${status}`)
       }),
   })

@@ -1,7 +1,14 @@
 /** `migrate`: moves a cluster's state to another store, over the v2 or v3 API on either side. */
 
-import { booleanFlag, type FlagValues, renderLines, repeatedFlag, stringFlag, variableName } from '@cluster/cli'
-import { copyState, createKeyspace, defaultPrefix, finishMigration, type Migration, switchStore } from '@cluster/fleet'
+import { booleanFlag, type FlagValues, flagEnvVariableName, renderLines, repeatedFlag, stringFlag } from '@cluster/cli'
+import {
+  copyState,
+  createKeyspace,
+  defaultPrefix,
+  finishMigration,
+  type StoreMigrationOptions,
+  switchStore,
+} from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
@@ -10,7 +17,7 @@ import { type Context, exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { parseLenientEndpoint } from '../endpoints.ts'
 import { badArgument, kvctlError } from '../failure.ts'
-import { type Credentials, readClientTls, readCredentials, requestTimeoutOf } from '../open-api.ts'
+import { type Credentials, readClientTls, readCredentials, requestTimeoutMsFromFlags } from '../open-api.ts'
 
 const migrateFlags = {
   switch: booleanFlag({ help: 'Copy for the last time, and hold all units where they are' }),
@@ -59,7 +66,7 @@ export const migrate = kvctlCommand({
     const otherCredentials = hasOtherUser ? await readCredentials(other) : credentials
     await using source = connect(context, from, { tls: await readClientTls(context), ...credentials })
     await using target = connect(context, to, { tls: await readClientTls(other), ...otherCredentials })
-    const migration: Migration = {
+    const migration: StoreMigrationOptions = {
       from: source,
       to: target,
       keyspace: createKeyspace(flags.fleetPrefix),
@@ -89,7 +96,7 @@ export const migrate = kvctlCommand({
 
 async function finish(
   { io, signal }: Context,
-  migration: Migration,
+  migration: StoreMigrationOptions,
   isComplete: boolean,
   stores: string,
 ): Promise<number> {
@@ -111,7 +118,7 @@ async function finish(
 function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags>): Context {
   const { globals, io, readPassword } = context
   const setting = (flag: `to${'Username' | 'CaFile' | 'CrlFile' | 'CertFile' | 'KeyFile'}`): string | undefined =>
-    flags[flag] || io.env[variableName('ETCDCTL_', flag)]
+    flags[flag] || io.env[flagEnvVariableName('ETCDCTL_', flag)]
   return {
     ...context,
     globals: {
@@ -139,5 +146,5 @@ function connect(context: Context, words: string, access: Access): EtcdStore {
   })
   const open = api === 'v3' ? connectEtcd3 : api === 'v2' ? connectEtcd2 : connectEtcd
   const { random, clock } = context
-  return open({ endpoints, ...access, requestTimeoutMs: requestTimeoutOf(context), random, clock })
+  return open({ endpoints, ...access, requestTimeoutMs: requestTimeoutMsFromFlags(context), random, clock })
 }

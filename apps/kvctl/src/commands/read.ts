@@ -4,14 +4,14 @@ import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'
 import { kvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
-import { keyCommand } from '../key-command.ts'
-import { totalDeadline, withApi } from '../open-api.ts'
+import { defineKeyCommand } from '../key-command.ts'
+import { totalTimeoutSignal, withEtcdV2Client } from '../open-api.ts'
 
 const sortFlag = booleanFlag({ help: 'Sort by name' })
 const quorumFlag = booleanFlag({ short: 'q', help: 'Ask a majority of the members' })
 
 /** Prints a key's value. Fails for a directory. */
-export const get = keyCommand({
+export const get = defineKeyCommand({
   examples: [{ line: 'kvctl get /greeting', about: 'One value' }],
   flags: { sort: sortFlag, quorum: quorumFlag },
   send: async (keys, { key, flags, signal }) => {
@@ -33,9 +33,9 @@ export const ls = kvctlCommand({
   },
   argsMax: 1,
   run: async (context, { flags, args }) =>
-    await withApi(context, async ({ keys }) => {
+    await withEtcdV2Client(context, async ({ keys }) => {
       const options = { isSorted: flags.sort, isRecursive: flags.recursive, isQuorum: flags.quorum }
-      const { node } = await keys.get(args[0] ?? '/', { ...options, signal: totalDeadline(context) })
+      const { node } = await keys.get(args[0] ?? '/', { ...options, signal: totalTimeoutSignal(context) })
       const mark = flags.p ? '/' : ''
       const listed = node.isDirectory ? depthFirst(node.nodes) : [node]
       context.io.stdout.write(listed.map(({ key, isDirectory }) => `${key}${isDirectory ? mark : ''}\n`).join(''))

@@ -3,10 +3,10 @@
 import { booleanFlag, stringFlag } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
 import { goIntegerFlag } from '../flags.ts'
-import { keyCommand } from '../key-command.ts'
+import { defineKeyCommand } from '../key-command.ts'
 
 /** Removes a key or a directory. `--with-value` and `--with-index` make it a compare-and-delete. */
-export const rm = keyCommand({
+export const rm = defineKeyCommand({
   examples: [{ line: 'kvctl rm --recursive /app', about: 'A directory with everything in it' }],
   flags: {
     dir: booleanFlag({ help: 'Remove an empty directory' }),
@@ -24,7 +24,7 @@ export const rm = keyCommand({
  * Removes an empty directory. As in etcdctl, it also removes a plain key:
  * tools/vectors/sets/etcdctl-v2/directories.json.
  */
-export const rmdir = keyCommand({
+export const rmdir = defineKeyCommand({
   send: (keys, { key, signal }) => keys.delete(key, { isDirectory: true, signal }).then(unlessDirectory),
 })
 

@@ -1,13 +1,13 @@
 /** `reset-clock`: corrects the cluster time by which kvd (our etcd server) expires keys. etcd has no such request. */
 
-import { withPlainFailures } from '../admin-command.ts'
+import { runAdminRequest } from '../admin-command.ts'
 import { kvctlCommand } from '../define-command.ts'
 
-export const resetClock = kvctlCommand({
+export const resetStoreClockCommand = kvctlCommand({
   description: 'Uses the clocks of a majority of the members, so set those first. Every key keeps its remaining TTL.',
   argsMax: 0,
   run: (context) =>
-    withPlainFailures(context, async (api) => {
+    runAdminRequest(context, async (api) => {
       const movedMs = await api.resetClock(api.deadline())
       return [`Set the cluster's time ${movedMs < 0 ? 'back' : 'forward'} by ${Math.round(Math.abs(movedMs) / 1000)} s`]
     }),

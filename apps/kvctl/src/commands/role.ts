@@ -8,7 +8,7 @@ import { booleanFlag, type CommandGroup, type FlagValues, stringFlag } from '@cl
 import { canonicalKey, type V2Permissions } from '@cluster/kv-client'
 import { adminCommand, resourceExists } from '../admin-command.ts'
 import type { Context } from '../command.ts'
-import { kvctlError, refusalOf } from '../failure.ts'
+import { asServerErrorResponse, kvctlError } from '../failure.ts'
 
 const permissionFlags = {
   path: stringFlag({ placeholder: 'KEY', help: 'A key, or all keys with a prefix: /app/*' }),
@@ -64,7 +64,7 @@ export const role: CommandGroup<Context> = {
       run: ({ auth, deadline }) =>
         auth.roles(deadline()).catch((error: unknown) => {
           // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
-          const refusal = refusalOf(error)
+          const refusal = asServerErrorResponse(error)
           throw refusal === undefined ? error : kvctlError(`unexpected status code ${refusal.status}`)
         }),
     }),

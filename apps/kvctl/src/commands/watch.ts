@@ -1,12 +1,12 @@
 /** `watch`: prints the next change of a key, or with `--forever` all changes until an interrupt or a closed pipe. */
 
-import { booleanFlag, untilReaderGone } from '@cluster/cli'
+import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import { exitCode } from '../command.ts'
 import { kvctlCommand } from '../define-command.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
-import { requireKey } from '../key-command.ts'
-import { withApi } from '../open-api.ts'
+import { requireKeyArgument } from '../key-command.ts'
+import { withEtcdV2Client } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
 /** Exits with 0 on an interrupt, which is the normal end. Changes of directories are not printed. */
@@ -20,7 +20,7 @@ export const watch = kvctlCommand({
   },
   argsMax: 1,
   run: async (context, { flags, args }) => {
-    const key = requireKey(args)
+    const key = requireKeyArgument(args)
     const isRecursive = flags.recursive
     const follow = async (signal: AbortSignal, { keys }: V2Api): Promise<number> => {
       try {
@@ -36,6 +36,8 @@ export const watch = kvctlCommand({
       }
       return exitCode.done
     }
-    return await withApi(context, (api) => untilReaderGone(context.io, context.signal, (signal) => follow(signal, api)))
+    return await withEtcdV2Client(context, (api) =>
+      runUntilStdoutCloses(context.io, context.signal, (signal) => follow(signal, api)),
+    )
   },
 })

@@ -2,7 +2,7 @@
 
 import { booleanFlag, stringFlag } from '@cluster/cli'
 import { goIntegerFlag } from '../flags.ts'
-import { keyCommand } from '../key-command.ts'
+import { defineKeyCommand } from '../key-command.ts'
 
 const ttlFlag = goIntegerFlag({ placeholder: 'SECONDS', help: 'Remove the key after this time (0 = never)' })
 
@@ -13,7 +13,7 @@ const takesValue = (name: string) => ({
 })
 
 /** Sets a value. `--swap-with-value` and `--swap-with-index` make it a compare-and-swap. */
-export const set = keyCommand({
+export const set = defineKeyCommand({
   ...takesValue('set'),
   examples: [
     { line: 'kvctl set /greeting hello', about: 'One value' },
@@ -30,7 +30,7 @@ export const set = keyCommand({
 })
 
 /** Creates a key that must not exist yet, or with `--in-order` the next key of a queue. */
-export const mk = keyCommand({
+export const mk = defineKeyCommand({
   ...takesValue('mk'),
   examples: [{ line: 'kvctl mk --ttl 60 /lock me', about: 'Take a lock that only one can have' }],
   flags: { inOrder: booleanFlag({ help: 'Create a key with an ascending name in the directory KEY' }), ttl: ttlFlag },
@@ -41,7 +41,7 @@ export const mk = keyCommand({
 })
 
 /** Sets a key that must already exist. */
-export const update = keyCommand({
+export const update = defineKeyCommand({
   ...takesValue('update'),
   flags: { ttl: ttlFlag },
   send: (keys, { key, value, flags, signal }) =>
@@ -49,7 +49,7 @@ export const update = keyCommand({
 })
 
 const directoryCommand = (existence: { readonly prevExist?: boolean }) =>
-  keyCommand({
+  defineKeyCommand({
     flags: { ttl: ttlFlag },
     send: async (keys, { key, flags, signal }) =>
       void (await keys.set(key, '', { ...existence, ttlSeconds: flags.ttl, isDirectory: true, signal })),

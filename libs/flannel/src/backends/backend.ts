@@ -3,7 +3,7 @@
 import type { JsonValue } from '@cluster/go-text'
 import type { Link, NetworkState } from '@cluster/linux-net/state'
 import type { Ip4, LeaseAttributes, Net4 } from '@cluster/subnet'
-import type { Problem } from '../errors.ts'
+import type { ProblemWithHint } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 
 /** Another machine that this one can send packets to. Addresses are in the notation of `ip`. */
@@ -20,7 +20,7 @@ export type Peer = {
 }
 
 /** The backend data from a peer's lease, or the reason why this backend cannot use it. */
-export type PeerData =
+export type PeerBackendDataResult =
   | { readonly kind: 'usable'; readonly mac?: string }
   | { readonly kind: 'unusable'; readonly cause: 'backend' | 'data' | 'vni'; readonly reason: string }
 
@@ -36,7 +36,7 @@ export type LocalNode = {
 }
 
 /** Finds the network device through which an IP address is on-link; `undefined` if its best route has a gateway. */
-export type DeviceLookup = (ip: Ip4) => string | undefined
+export type OnLinkDeviceLookup = (ip: Ip4) => string | undefined
 
 export type Backend = {
   readonly type: 'vxlan' | 'host-gw' | 'udp' | 'alloc'
@@ -49,14 +49,14 @@ export type Backend = {
   /** The MTU for containers, given the MTU of the external interface. */
   readonly mtu: (linkMtu: number) => number
   /** The reason why the backend cannot use this external interface, if any. */
-  readonly problemWith?: (external: ExternalInterface) => Problem | undefined
+  readonly problemWith?: (external: ExternalInterface) => ProblemWithHint | undefined
   /** The `BackendData` to publish in this machine's lease. */
   readonly data?: (mac: string | undefined) => JsonValue | undefined
   /** The desired state of `device`. */
   readonly link?: (external: ExternalInterface, mac: string | undefined) => Link
-  readonly read: (attributes: LeaseAttributes) => PeerData
+  readonly read: (attributes: LeaseAttributes) => PeerBackendDataResult
   /** The device that reaches a peer without a tunnel, if any. */
-  readonly direct?: (publicIp: Ip4, external: ExternalInterface, linkTo: DeviceLookup) => string | undefined
+  readonly direct?: (publicIp: Ip4, external: ExternalInterface, linkTo: OnLinkDeviceLookup) => string | undefined
   /** The desired kernel state: links, addresses, routes, neighbours and FDB entries. */
   readonly desired: (localNode: LocalNode, peers: readonly Peer[]) => NetworkState
 }

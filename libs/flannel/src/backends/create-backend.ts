@@ -1,5 +1,5 @@
 /** Selects the backend by `Backend.Type` of the network configuration. */
-import { backendOptions, type NetworkConfig } from '@cluster/subnet'
+import { type NetworkConfig, parseBackendOptions } from '@cluster/subnet'
 import { match } from 'ts-pattern'
 import { FlannelError } from '../errors.ts'
 import { createAllocBackend } from './alloc.ts'
@@ -14,7 +14,7 @@ import { createVxlanBackend } from './vxlan.ts'
  * @throws FlannelError `flannel/unknown-backend` for a type or option that does not exist here
  */
 export function createBackend(config: NetworkConfig): Backend {
-  const options = backendOptions(config)
+  const options = parseBackendOptions(config)
   if (!options.ok)
     throw new FlannelError('flannel/unknown-backend', options.error.message, { hint: options.error.hint })
   return match(options.value)

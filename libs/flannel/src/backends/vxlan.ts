@@ -6,7 +6,7 @@ import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { emptyState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
 import { formatIp4, type VxlanOptions } from '@cluster/subnet'
 import type { ExternalInterface } from '../external.ts'
-import type { Backend, Peer, PeerData } from './backend.ts'
+import type { Backend, Peer, PeerBackendDataResult } from './backend.ts'
 
 /** The outer IPv4, UDP and VXLAN headers and the inner Ethernet header. */
 const overheadBytes = 50
@@ -65,7 +65,7 @@ function peerState(device: string, peers: readonly Peer[]): NetworkState {
   return { ...state, forwarding: [...forwarding.values()] }
 }
 
-function readVtep(data: JsonValue | undefined, vni: number): PeerData {
+function readVtep(data: JsonValue | undefined, vni: number): PeerBackendDataResult {
   const members = isJsonObject(data) ? Object.entries(data) : []
   const memberOf = (name: string): JsonValue | undefined =>
     members.findLast(([key]) => key.toLowerCase() === name.toLowerCase())?.[1]

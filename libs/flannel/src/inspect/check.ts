@@ -3,12 +3,13 @@
 import type { Kernel, Route } from '@cluster/linux-net/state'
 import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
-import { routeText } from '../kernel/kernel-reconciler.ts'
+import { formatRoute } from '../kernel/kernel-reconciler.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
-import { desiredStateOf, filterDifferences, type Overlay } from './overlay.ts'
+import { desiredKernelState, diffFirewallRules, type OverlaySnapshot } from './overlay.ts'
 
 const hopChecks = {
-  lease: (_: Overlay, { lease }: AcceptedPeer): Finding => fine(`${lease.subnetText} belongs to ${lease.publicIpText}`),
+  lease: (_: OverlaySnapshot, { lease }: AcceptedPeer): Finding =>
+    fine(`${lease.subnetText} belongs to ${lease.publicIpText}`),
   link: checkLink,
   route: checkRoute,
   neighbour: checkNeighbour,
@@ -17,13 +18,13 @@ const hopChecks = {
   mtu: checkMtu,
   arrival: checkArrival,
 }
-const hopNames = Object.keys(hopChecks) as readonly HopName[]
+const hopNames = Object.keys(hopChecks) as readonly PathCheckStepName[]
 
 /** The names of the checks on the path to a peer, in the order in which a packet passes the checked objects. */
-export type HopName = keyof typeof hopChecks
+export type PathCheckStepName = keyof typeof hopChecks
 
-export type Hop = {
-  readonly name: HopName
+export type PathCheckStep = {
+  readonly name: PathCheckStepName
   /** `skipped`: the hop does not apply to this backend, or could not be checked. */
   readonly state: 'ok' | 'broken' | 'skipped'
   /** The observed state, and the expected one if they differ. */
@@ -32,17 +33,17 @@ export type Hop = {
   readonly remedy?: string
 }
 
-export type CheckReport = {
+export type PeerCheckReport = {
   /** `10.5.34.0/24` */
   readonly subnet: string
   readonly publicIp: string
   /** The result of every check on the path to the peer, in the order in which a packet travels. */
-  readonly hops: readonly Hop[]
+  readonly hops: readonly PathCheckStep[]
   /** The first broken hop; absent if the path looks intact from this machine. */
-  readonly broken?: HopName | undefined
+  readonly broken?: PathCheckStepName | undefined
 }
 
-type Finding = Pick<Hop, 'state' | 'found' | 'remedy'>
+type Finding = Pick<PathCheckStep, 'state' | 'found' | 'remedy'>
 
 const fine = (found: string): Finding => ({ state: 'ok', found })
 const broken = (found: string, remedy: string): Finding => ({ state: 'broken', found, remedy })
@@ -55,12 +56,12 @@ const comesBack = 'a running flanneld restores this within ten seconds; check th
  * arrives in that second.
  * @throws FlannelError `flannel/unknown-peer`, or an error of the kernel port
  */
-export async function checkPeerAndDrops(
-  overlay: Overlay,
+export async function checkPeerAndPacketDrops(
+  overlay: OverlaySnapshot,
   peer: string,
   kernel: Pick<Kernel, 'watchDrops'>,
   signal?: AbortSignal,
-): Promise<CheckReport> {
+): Promise<PeerCheckReport> {
   const report = checkPeer(overlay, peer)
   const drops = report.broken === undefined ? await kernel.watchDrops(signal) : undefined
   return drops === undefined ? report : checkPeer({ ...overlay, drops }, peer)
@@ -71,10 +72,10 @@ export async function checkPeerAndDrops(
  * @param peer its subnet, an address in it, or its public address
  * @throws FlannelError `flannel/unknown-peer` if no lease matches
  */
-export function checkPeer(overlay: Overlay, peer: string): CheckReport {
+export function checkPeer(overlay: OverlaySnapshot, peer: string): PeerCheckReport {
   const decision = findPeer(overlay.decisions, peer)
   const { subnetText: subnet, publicIpText: publicIp } = decision.lease
-  const check = (name: HopName): Finding => {
+  const check = (name: PathCheckStepName): Finding => {
     if (decision.kind === 'peer') return hopChecks[name](overlay, decision)
     if (name !== 'lease') return skipped('that machine cannot be reached')
     return broken(decision.reason, 'check this lease in the store, and flanneld on that machine')
@@ -103,7 +104,7 @@ function findPeer(decisions: readonly PeerDecision[], text: string): PeerDecisio
 
 type AcceptedPeer = PeerDecision & { readonly kind: 'peer' }
 
-function checkLink({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+function checkLink({ local, observed }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
   const { device } = local.external
   const below = observed.links.find((candidate) => candidate.name === device)
   if (below === undefined) return broken(`${device} is not there`, `bring ${device} back`)
@@ -120,28 +121,31 @@ function checkLink({ local, observed }: Overlay, { peer }: AcceptedPeer): Findin
   return fine(`${name} is up`)
 }
 
-function checkRoute(overlay: Overlay, { lease, peer }: AcceptedPeer): Finding {
+function checkRoute(overlay: OverlaySnapshot, { lease, peer }: AcceptedPeer): Finding {
   const net = lease.subnet.v4
-  const wanted = desiredStateOf(overlay).routes.find((route) => covers(route, peer.subnet))
+  const wanted = desiredKernelState(overlay).routes.find((route) => covers(route, peer.subnet))
   const way = overlay.observed.routes.filter((route) => covers(route, peer.subnet)).sort(longestFirst)[0]
   if (wanted === undefined || net === undefined) return skipped('no route is needed')
-  if (way === undefined) return broken(`no route to ${peer.subnet}; expected ${routeText(wanted)}`, comesBack)
+  if (way === undefined) return broken(`no route to ${peer.subnet}; expected ${formatRoute(wanted)}`, comesBack)
   const isWanted =
     way.destination === wanted.destination && way.gateway === wanted.gateway && way.device === wanted.device
   if (way.type !== undefined) {
-    return broken(`${routeText(way)}; expected ${routeText(wanted)}`, `remove it: ip route delete ${routeText(way)}`)
+    return broken(
+      `${formatRoute(way)}; expected ${formatRoute(wanted)}`,
+      `remove it: ip route delete ${formatRoute(way)}`,
+    )
   }
-  if (!isWanted) return broken(`${routeText(way)}; expected ${routeText(wanted)}`, comesBack)
+  if (!isWanted) return broken(`${formatRoute(way)}; expected ${formatRoute(wanted)}`, comesBack)
   const longer = overlay.observed.routes.find((route) => {
     const inner = parseNet4(route.destination)
     return inner !== undefined && inner.length > net.length && net4Contains(net, inner.ip)
   })
-  if (longer === undefined) return fine(routeText(way))
-  const text = routeText(longer)
+  if (longer === undefined) return fine(formatRoute(way))
+  const text = formatRoute(longer)
   return broken(`${text} takes packets for a part of ${peer.subnet}`, `ip route delete ${text}`)
 }
 
-function checkNeighbour({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+function checkNeighbour({ local, observed }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
   if (local.backend.type !== 'vxlan' || peer.direct !== undefined)
     return skipped('the kernel finds the neighbour by itself')
   const found = observed.neighbours.find(({ device, ip }) => device === local.device && ip === peer.gateway)
@@ -149,7 +153,7 @@ function checkNeighbour({ local, observed }: Overlay, { peer }: AcceptedPeer): F
   return broken(`${peer.gateway} is ${found?.mac ?? 'unknown'}, but its lease says ${peer.mac ?? 'nothing'}`, comesBack)
 }
 
-function checkForwarding({ local, observed }: Overlay, { peer }: AcceptedPeer): Finding {
+function checkForwarding({ local, observed }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
   if (local.backend.type === 'udp') return skipped('the udp tunnel has its own table')
   if (local.backend.type !== 'vxlan' || peer.direct !== undefined)
     return skipped('packets go to the machine without a tunnel')
@@ -160,15 +164,15 @@ function checkForwarding({ local, observed }: Overlay, { peer }: AcceptedPeer): 
   return broken(`${peer.mac ?? '?'} ${at}, but its lease says ${peer.publicIp}`, comesBack)
 }
 
-function checkFirewall({ filter }: Overlay): Finding {
+function checkFirewall({ filter }: OverlaySnapshot): Finding {
   if (!filter.wanted.forward && !filter.wanted.masquerade) return skipped('no rules are needed')
-  const [first, ...others] = filterDifferences(filter)
+  const [first, ...others] = diffFirewallRules(filter)
   if (first !== undefined)
     return broken(`${first}${others.length === 0 ? '' : ` and ${others.length} more`}`, comesBack)
   return fine(`${filter.observed.lines.length} lines in ${filter.observed.mode}`)
 }
 
-function checkMtu({ local, observed }: Overlay): Finding {
+function checkMtu({ local, observed }: OverlaySnapshot): Finding {
   const { backend, external, device } = local
   const linkMtu = observed.links.find(({ name }) => name === external.device)?.mtu
   if (linkMtu === undefined) return broken(`${external.device} is not there`, `bring ${external.device} back`)
@@ -186,7 +190,7 @@ function checkMtu({ local, observed }: Overlay): Finding {
   return fine(`${wanted} bytes over ${external.device} with ${linkMtu}`)
 }
 
-function checkArrival({ local, drops }: Overlay): Finding {
+function checkArrival({ local, drops }: OverlaySnapshot): Finding {
   if (drops === undefined) return skipped('not watched')
   const { wrongChecksum, reversePath } = drops
   if (wrongChecksum > 0) {

@@ -9,22 +9,22 @@ import {
   type NetworkState,
   type OwnedDevice,
   type Ownership,
-  planRemoval,
+  planOwnedObjectRemoval,
   routeProtocol,
 } from '@cluster/linux-net/state'
 import { defaultNetworkPrefix, formatNet4, net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
-import { createKeyspace, deviceAliasOf, type Keyspace } from '../leases/keyspace.ts'
+import { createKeyspace, type Keyspace, networkDeviceAlias } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
-import type { FlannelPorts } from '../options.ts'
-import { networkInSubnetFile } from '../previous-run.ts'
+import type { FlannelDependencies } from '../options.ts'
+import { parseSubnetFileNetwork } from '../previous-run.ts'
 
 /** One line for each object that was removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
 
-export type CleanupOptions = Pick<FlannelPorts, 'kv' | 'prefix' | 'name' | 'kernel' | 'subnetFile'> & {
+export type CleanupOptions = Pick<FlannelDependencies, 'kv' | 'prefix' | 'name' | 'kernel' | 'subnetFile'> & {
   /** Also delete the lease, so that the machine may get another subnet when it returns. Default false. */
   readonly releaseLease?: boolean | undefined
   /** `PublicIP` of this machine; needed to release the lease. */
@@ -41,7 +41,7 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   const { kernel, subnetFile } = options
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const found = [
-    networkInSubnetFile((await subnetFile.read(signal)) ?? ''),
+    parseSubnetFileNetwork((await subnetFile.read(signal)) ?? ''),
     await networkInStore(options, keyspace, signal),
   ]
   const networks = [...new Set(found.flatMap((network) => (network === undefined ? [] : [formatNet4(network)])))]
@@ -52,9 +52,9 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   }
   const released = options.releaseLease === true ? await releaseLeases(options, keyspace, signal) : []
 
-  const bare: Ownership = { devices: [], networks, routeProtocol, mark: deviceAliasOf(keyspace) }
+  const bare: Ownership = { devices: [], networks, routeProtocol, mark: networkDeviceAlias(keyspace) }
   const ownership: Ownership = { ...bare, devices: ourDevices(await kernel.observe(bare, signal), bare) }
-  const planned = planRemoval(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
+  const planned = planOwnedObjectRemoval(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
   const filters: string[] = []
   for (const network of networks) {
     const { mode, lines } = await kernel.filter.observe(network, signal)

@@ -4,10 +4,15 @@ import type { Random } from '@cluster/prelude'
 import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, unsetIp4 } from '@cluster/subnet'
 import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
-import { leaseListingOf } from '../leases/acquire-lease.ts'
+import { toLeaseListing } from '../leases/acquire-lease.ts'
 import { findNetworkOverlap } from '../peers/evaluate-lease.ts'
-import { type Overlay, type Plan, planOf } from './overlay.ts'
-import { type NetworkSnapshot, type ReadOverlayOptions, readNetwork, requireConfig } from './read-network.ts'
+import { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './overlay.ts'
+import {
+  type ReadOverlayOptions,
+  readNetworkFromStore,
+  requireConfig,
+  type StoredNetworkSnapshot,
+} from './read-network.ts'
 import { observeOverlay } from './read-overlay.ts'
 
 /**
@@ -16,11 +21,11 @@ import { observeOverlay } from './read-overlay.ts'
  * @throws FlannelError `flannel/not-running` without a configuration, `flannel/unknown-backend`; KvError; or an error
  *   of `findExternal` or the kernel port
  */
-export async function planStart(
+export async function planDaemonStart(
   options: ReadOverlayOptions & { readonly random: Random },
   signal: AbortSignal,
-): Promise<Plan> {
-  const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
+): Promise<KernelChangePlan> {
+  const [reading, found] = await Promise.all([readNetworkFromStore(options, signal), options.findExternal(signal)])
   const external = validateInterface(found)
   const unusable = createBackend(requireConfig(reading)).problemWith?.(external)
   if (unusable !== undefined) return { lines: [], notes: [failure(unusable)] }
@@ -31,7 +36,7 @@ export async function planStart(
   const overlay = await observeOverlay(options, reading, { external, own, ownKey }, signal)
   const problem = findNetworkOverlap(overlay.observed, overlay.local, options.storeAddresses?.() ?? [])
   if (problem !== undefined) return { lines: [], notes: [failure(problem)] }
-  const plan = planOf(overlay)
+  const plan = planKernelChanges(overlay)
   return { lines: plan.lines, notes: [...notes, ...tunnelNotes(overlay), ...plan.notes] }
 }
 
@@ -39,14 +44,14 @@ const failure = ({ message, hint }: { readonly message: string; readonly hint?: 
   `a start would fail: ${message}${hint === undefined ? '' : ` (${hint})`}`
 
 /** The subnet that a start would request first, with explanatory notes. */
-function requestOf(reading: NetworkSnapshot, publicIpText: string, random: Random) {
+function requestOf(reading: StoredNetworkSnapshot, publicIpText: string, random: Random) {
   const { entries, keyspace, previous } = reading
   const applicant = {
     config: requireConfig(reading),
     publicIp: parseIp4(publicIpText) ?? unsetIp4,
     previous: previous.subnet,
   }
-  const { deletions, outcome } = planAllocation(applicant, leaseListingOf(entries, keyspace), random)
+  const { deletions, outcome } = planAllocation(applicant, toLeaseListing(entries, keyspace), random)
   if (outcome.kind === 'out-of-subnets' || outcome.kind === 'taken') {
     return { kind: 'refused', text: outcome.reason } as const
   }
@@ -67,7 +72,7 @@ function requestOf(reading: NetworkSnapshot, publicIpText: string, random: Rando
 }
 
 /** Opening the tunnel creates the udp backend's device, so the plan has no command for it. */
-const tunnelNotes = ({ local: { backend, device, network } }: Overlay): readonly string[] =>
+const tunnelNotes = ({ local: { backend, device, network } }: OverlaySnapshot): readonly string[] =>
   backend.udpPort === undefined || device !== undefined
     ? []
     : [`a start would open a tunnel device for ${formatNet4(network)}, which ends with it`]

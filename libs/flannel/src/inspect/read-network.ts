@@ -7,7 +7,7 @@ import { FlannelError } from '../errors.ts'
 import { createKeyspace } from '../leases/keyspace.ts'
 import { type CachedLease, createLeaseCache } from '../leases/lease-cache.ts'
 import type { FlannelOptions } from '../options.ts'
-import { readPreviousRun } from '../previous-run.ts'
+import { readPreviousSubnetEnv } from '../previous-run.ts'
 import { createMemorySubnetFile } from '../subnet-file.ts'
 
 /**
@@ -20,15 +20,15 @@ export type ReadOverlayOptions = Pick<
 >
 
 /** One network's keys at one revision, and the previous run's subnet file. */
-export type NetworkSnapshot = Awaited<ReturnType<typeof readNetwork>>
+export type StoredNetworkSnapshot = Awaited<ReturnType<typeof readNetworkFromStore>>
 
 /** @throws KvError when the store does not answer; FlannelError `flannel/subnet-file` */
-export async function readNetwork(options: ReadOverlayOptions, signal: AbortSignal) {
+export async function readNetworkFromStore(options: ReadOverlayOptions, signal: AbortSignal) {
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const { subnetFile = createMemorySubnetFile() } = options
   const [{ entries }, previous] = await Promise.all([
     options.kv.range(keyspace.root, signal),
-    readPreviousRun(subnetFile, signal),
+    readPreviousSubnetEnv(subnetFile, signal),
   ])
   const atMs = (options.clock ?? systemClock).monotonicMs()
   const leaseCache = createLeaseCache(keyspace.subnets)
@@ -38,7 +38,7 @@ export async function readNetwork(options: ReadOverlayOptions, signal: AbortSign
 }
 
 /** The network configuration. @throws FlannelError `flannel/not-running` if there is none */
-export function requireConfig({ finding, keyspace }: NetworkSnapshot): NetworkConfig {
+export function requireConfig({ finding, keyspace }: StoredNetworkSnapshot): NetworkConfig {
   if (finding.kind === 'config') return finding.config
   throw new FlannelError('flannel/not-running', `there is no network configuration: ${finding.problem}`, {
     hint: `write ${keyspace.config}`,
@@ -46,7 +46,10 @@ export function requireConfig({ finding, keyspace }: NetworkSnapshot): NetworkCo
 }
 
 /** The lease of the machine with this public address. */
-export function findLeaseByPublicIp({ leaseCache }: NetworkSnapshot, publicIpText: string): CachedLease | undefined {
+export function findLeaseByPublicIp(
+  { leaseCache }: StoredNetworkSnapshot,
+  publicIpText: string,
+): CachedLease | undefined {
   const publicIp = parseIp4(publicIpText)
   return [...leaseCache.leases.values()].find(({ attributes }) => attributes.publicIp === publicIp)
 }

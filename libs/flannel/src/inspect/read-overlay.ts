@@ -6,27 +6,27 @@ import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { ownershipOf, staleDevicesIn } from '../membership.ts'
-import { evaluateLease, type LocalContext, topologyOf } from '../peers/evaluate-lease.ts'
-import { resolveConflicts } from '../peers/resolve-conflicts.ts'
-import { formerNetworksOf, shouldAdoptRoutes } from '../previous-run.ts'
+import { findStaleVxlanDevices, kernelObjectOwnership } from '../membership.ts'
+import { evaluateLease, extractLocalTopology, type LeaseEvaluationContext } from '../peers/evaluate-lease.ts'
+import { resolveLeaseConflicts } from '../peers/resolve-conflicts.ts'
+import { previousNetworkCidrs, shouldAdoptRoutes } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
-import type { Overlay } from './overlay.ts'
+import type { OverlaySnapshot } from './overlay.ts'
 import {
   findLeaseByPublicIp,
-  type NetworkSnapshot,
   type ReadOverlayOptions,
-  readNetwork,
+  readNetworkFromStore,
   requireConfig,
+  type StoredNetworkSnapshot,
 } from './read-network.ts'
 
 /**
- * Reads the overlay for `planOf` and `checkPeer`. Changes nothing.
+ * Reads the overlay for `planKernelChanges` and `checkPeer`. Changes nothing.
  * @throws FlannelError `flannel/not-running` without a configuration or a lease, `flannel/unknown-backend`; KvError; or
  *   an error of `findExternal` or the kernel port
  */
-export async function readOverlay(options: ReadOverlayOptions, signal: AbortSignal): Promise<Overlay> {
-  const [reading, found] = await Promise.all([readNetwork(options, signal), options.findExternal(signal)])
+export async function readOverlay(options: ReadOverlayOptions, signal: AbortSignal): Promise<OverlaySnapshot> {
+  const [reading, found] = await Promise.all([readNetworkFromStore(options, signal), options.findExternal(signal)])
   const external = validateInterface(found)
   // Report a missing configuration before a missing lease.
   requireConfig(reading)
@@ -55,31 +55,31 @@ export type LocalSubnet = {
 }
 
 /**
- * Observes the kernel and builds the `Overlay` for the given local subnet.
+ * Observes the kernel and builds the `OverlaySnapshot` for the given local subnet.
  * @throws as `readOverlay`
  */
 export async function observeOverlay(
   { kernel, config: given, storeAddresses }: Pick<ReadOverlayOptions, 'kernel' | 'config' | 'storeAddresses'>,
-  reading: NetworkSnapshot,
+  reading: StoredNetworkSnapshot,
   { external, own, ownKey, data }: LocalSubnet,
   signal: AbortSignal,
-): Promise<Overlay> {
+): Promise<OverlaySnapshot> {
   const { keyspace, leaseCache, previous } = reading
   const { masquerade, forward } = withDefaults(given)
   const config = requireConfig(reading)
   const backend = createBackend(config)
   const { network } = config
   const networkText = formatNet4(network)
-  const formerNetworks = formerNetworksOf(previous, networkText)
+  const formerNetworks = previousNetworkCidrs(previous, networkText)
   const basis = { config, backend, keyspace, formerNetworks, formerDevices: [], takesOver: false }
-  const observed = await kernel.observe(ownershipOf(basis, external), signal)
+  const observed = await kernel.observe(kernelObjectOwnership(basis, external), signal)
   const hasOwnAddress = (name: string): boolean =>
     observed.addresses.some(({ device, address }) => device === name && address.startsWith(`${formatIp4(own.ip)}/`))
   const tun = observed.links.find(({ name, kind }) => kind === 'tun' && hasOwnAddress(name))
   const takesOver = await shouldAdoptRoutes({ kernel, keyspace, previous, network: networkText }, observed, signal)
   const tunDevice = backend.udpPort === undefined ? undefined : tun?.name
-  const formerDevices = staleDevicesIn(observed, keyspace, backend)
-  const ownership = ownershipOf({ ...basis, formerDevices, takesOver }, external, tunDevice)
+  const formerDevices = findStaleVxlanDevices(observed, keyspace, backend)
+  const ownership = kernelObjectOwnership({ ...basis, formerDevices, takesOver }, external, tunDevice)
   const filter = await kernel.filter.observe(networkText, signal)
 
   const devices = new Set(ownership.devices.map(({ name }) => name))
@@ -87,11 +87,17 @@ export async function observeOverlay(
   const published = isJsonObject(data) ? data['VtepMAC'] : undefined
   const existing = observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
   const mac = typeof published === 'string' ? published.toLowerCase() : existing
-  const local: LocalContext = { backend, network, ownKey, own, external, device, mac, devices }
-  const topology = topologyOf(observed, local, storeAddresses?.() ?? [])
+  const local: LeaseEvaluationContext = { backend, network, ownKey, own, external, device, mac, devices }
+  const topology = extractLocalTopology(observed, local, storeAddresses?.() ?? [])
   const decisions = [...leaseCache.leases.values()].flatMap(
     (candidate) => evaluateLease(candidate, local, topology) ?? [],
   )
   const wanted = { network: networkText, subnet: formatNet4(own), masquerade, forward }
-  return { local, decisions: resolveConflicts(decisions), ownership, observed, filter: { wanted, observed: filter } }
+  return {
+    local,
+    decisions: resolveLeaseConflicts(decisions),
+    ownership,
+    observed,
+    filter: { wanted, observed: filter },
+  }
 }

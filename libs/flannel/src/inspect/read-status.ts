@@ -6,16 +6,16 @@ import { validateInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import { expiresInSeconds } from '../leases/lease-cache.ts'
-import { planOf } from './overlay.ts'
+import { planKernelChanges } from './overlay.ts'
 import {
   findLeaseByPublicIp,
-  type NetworkSnapshot,
   type ReadOverlayOptions,
-  readNetwork,
+  readNetworkFromStore,
   requireConfig,
+  type StoredNetworkSnapshot,
 } from './read-network.ts'
 import { observeOverlay } from './read-overlay.ts'
-import { interfaceStatusOf, invalidKeyProblems, peerStatus } from './service-status.ts'
+import { describeInvalidLeaseKeys, externalInterfaceStatus, peerStatus } from './service-status.ts'
 import type { FlannelStatus } from './status.ts'
 
 /**
@@ -24,7 +24,7 @@ import type { FlannelStatus } from './status.ts'
  * @throws FlannelError `flannel/unknown-backend`; KvError; or an error of the kernel port
  */
 export async function readStatus(options: ReadOverlayOptions, signal: AbortSignal): Promise<FlannelStatus> {
-  const [reading, link] = await Promise.all([readNetwork(options, signal), findLink(options, signal)])
+  const [reading, link] = await Promise.all([readNetworkFromStore(options, signal), findLink(options, signal)])
   const { leaseCache, finding, keyspace } = reading
   const known =
     finding.kind === 'config' && link.external !== undefined
@@ -45,7 +45,7 @@ export async function readStatus(options: ReadOverlayOptions, signal: AbortSigna
       ...link.problems,
       ...(finding.kind === 'config' ? [] : [`${keyspace.config}: ${finding.problem}`]),
       ...known.problems,
-      ...invalidKeyProblems(leaseCache),
+      ...describeInvalidLeaseKeys(leaseCache),
     ],
   }
 }
@@ -64,19 +64,19 @@ async function findLink({ findExternal }: ReadOverlayOptions, signal: AbortSigna
 
 async function machineFields(
   options: ReadOverlayOptions,
-  reading: NetworkSnapshot,
+  reading: StoredNetworkSnapshot,
   external: ExternalInterface,
   signal: AbortSignal,
 ): Promise<Partial<FlannelStatus> & Pick<FlannelStatus, 'problems'>> {
   const { keyspace, atMs } = reading
   const { publicIp } = external
-  const link = interfaceStatusOf(external, createBackend(requireConfig(reading)))
+  const link = externalInterfaceStatus(external, createBackend(requireConfig(reading)))
   const lease = findLeaseByPublicIp(reading, publicIp)
   const own = lease?.subnet.v4
   if (lease === undefined || own === undefined) return { ...link, problems: [`no lease belongs to ${publicIp}`] }
   const data = lease.attributes.backendData
   const overlay = await observeOverlay(options, reading, { external, own, ownKey: lease.key, data }, signal)
-  const changes = planOf(overlay).lines.length
+  const changes = planKernelChanges(overlay).lines.length
   const present = overlay.observed.links.find(({ name }) => name === overlay.local.device)
   return {
     ...link,

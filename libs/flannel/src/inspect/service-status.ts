@@ -5,15 +5,15 @@ import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import type { JoinResult } from '../join-network.ts'
 import type { LeaseService } from '../lease-service.ts'
-import { expiresInSeconds, type InvalidKey, type LeaseCache } from '../leases/lease-cache.ts'
-import type { NetworkView } from '../leases/network-view.ts'
+import { expiresInSeconds, type InvalidLeaseKey, type LeaseCache } from '../leases/lease-cache.ts'
+import type { NetworkWatchCache } from '../leases/network-view.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import type { FlannelPhase, FlannelStatus, PeerStatus } from './status.ts'
 
 type Held = {
   readonly phase: FlannelPhase
   readonly name: string | undefined
-  readonly view: NetworkView
+  readonly view: NetworkWatchCache
   readonly service: LeaseService | undefined
   readonly joined: JoinResult | undefined
   readonly isConfigStale: boolean
@@ -21,7 +21,7 @@ type Held = {
 }
 
 /** The status as commands and health checks see it. */
-export function serviceStatusOf({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
+export function buildFlannelStatus({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
   const secondsSince = (ms: number | undefined) => (ms === undefined ? undefined : seconds(nowMs - ms))
   const unreachableSeconds = secondsSince(view.unreachableSinceMs())
   const { reconciler, rules, holder } = service ?? {}
@@ -41,7 +41,7 @@ export function serviceStatusOf({ phase, name, view, service, joined, isConfigSt
     peers: service?.peers.decisions().map((decision) => peerStatus(decision, nowMs)) ?? [],
     problems: [
       ...(rules?.problem() === undefined ? [] : [`filter rules: ${rules.problem()}`]),
-      ...invalidKeyProblems(view.leaseCache),
+      ...describeInvalidLeaseKeys(view.leaseCache),
       ...(isConfigStale ? ['the network configuration has changed: restart flanneld to use it'] : []),
       ...(holder?.isContested() === true ? [contestedLease] : []),
     ],
@@ -51,8 +51,8 @@ export function serviceStatusOf({ phase, name, view, service, joined, isConfigSt
 const contestedLease = 'another machine has the same public address and writes our lease: give each machine its own'
 
 /** Describes the invalid lease keys: one example of each fault, with a count of the others. */
-export function invalidKeyProblems({ junk }: Pick<LeaseCache, 'junk'>): readonly string[] {
-  const kinds = new Map<string, { readonly first: InvalidKey; readonly more: number }>()
+export function describeInvalidLeaseKeys({ junk }: Pick<LeaseCache, 'junk'>): readonly string[] {
+  const kinds = new Map<string, { readonly first: InvalidLeaseKey; readonly more: number }>()
   for (const one of junk.values()) {
     const { first, more } = kinds.get(one.fault) ?? { first: one, more: -1 }
     kinds.set(one.fault, { first, more: more + 1 })
@@ -68,7 +68,7 @@ function serviceFields({ holder, tunnel, local }: LeaseService, nowMs: number): 
   const renewsInSeconds = holder.renewsInSeconds()
   return {
     device,
-    ...interfaceStatusOf(external, backend),
+    ...externalInterfaceStatus(external, backend),
     lease: {
       subnet: lease.subnet.v4 === undefined ? '' : formatNet4(lease.subnet.v4),
       key: lease.key,
@@ -80,7 +80,10 @@ function serviceFields({ holder, tunnel, local }: LeaseService, nowMs: number): 
 }
 
 /** The fields of the status that follow from the external interface. */
-export function interfaceStatusOf({ device, mtu, interfaceAddress, publicIp }: ExternalInterface, backend: Backend) {
+export function externalInterfaceStatus(
+  { device, mtu, interfaceAddress, publicIp }: ExternalInterface,
+  backend: Backend,
+) {
   return { external: { device, mtu, interfaceAddress }, publicIp, mtu: backend.mtu(mtu) }
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createFilterReconciler } from './filter-reconciler.ts'
+import { createFirewallReconciler } from './filter-reconciler.ts'
 
 const signal = new AbortController().signal
 const wanted = { network: '10.5.0.0/16', subnet: '10.5.1.0/24', masquerade: true, forward: true }
@@ -8,7 +8,7 @@ it('logs a failure once and retries; the retry is not logged as a repair', async
   const refusal = new Error('no rights')
   const answers: (readonly string[] | Error)[] = [refusal, refusal, ['+ rule'], [], ['+ rule']]
   const told: string[] = []
-  const keeper = createFilterReconciler(
+  const keeper = createFirewallReconciler(
     {
       sync: async () => {
         const answer = answers.shift() ?? []

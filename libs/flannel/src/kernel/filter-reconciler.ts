@@ -1,9 +1,9 @@
 /** Keeps the rules of the packet filter correct. A failure is logged once, and the next check tries again. */
-import type { KernelFilter, OverlayFilter } from '@cluster/linux-net/state'
+import type { KernelPacketFilter, OverlayFirewallConfig } from '@cluster/linux-net/state'
 import { describeError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 
-export type FilterReconciler = {
+export type FirewallReconciler = {
   /** Checks the rules and corrects them. Never throws. */
   readonly sync: (signal: AbortSignal) => Promise<void>
   /** Removes the rules of networks that this machine has left. */
@@ -12,11 +12,11 @@ export type FilterReconciler = {
   readonly problem: () => string | undefined
 }
 
-export function createFilterReconciler(
-  filter: Pick<KernelFilter, 'sync' | 'remove'>,
-  wanted: OverlayFilter,
+export function createFirewallReconciler(
+  filter: Pick<KernelPacketFilter, 'sync' | 'remove'>,
+  wanted: OverlayFirewallConfig,
   events: Pick<FlannelEvents, 'filterSet' | 'filterFailed'>,
-): FilterReconciler {
+): FirewallReconciler {
   let problem: string | undefined
   let why: 'start' | 'repair' = 'start'
   return {

@@ -4,26 +4,26 @@
  */
 
 import {
+  type CommandFailure,
   commandText,
   diff,
-  type Failure,
   type NetworkCommand,
   type NetworkState,
   type Ownership,
-  type Refusal,
+  type OwnershipConflict,
   type Route,
 } from '@cluster/linux-net/state'
 import { createTrigger, isClusterError } from '@cluster/prelude'
 import { Listeners } from '../listeners.ts'
 import type { NetworkContext } from '../membership.ts'
-import { type DiffScope, inScope } from './scope.ts'
+import { filterStateByDiffScope, type IncrementalDiffScope } from './scope.ts'
 
 type KernelReconcilerOptions = NetworkContext & {
   readonly ownership: () => Ownership
   /**
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
    */
-  readonly desired: () => { readonly state: NetworkState; readonly scope?: DiffScope | undefined }
+  readonly desired: () => { readonly state: NetworkState; readonly scope?: IncrementalDiffScope | undefined }
   /** Called with the kernel's network state after each full read of it, before `desired` is called. */
   readonly onObserved: (state: NetworkState) => void
 }
@@ -94,7 +94,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
     const isFull = known === undefined || scope === undefined
     const plan = isFull
       ? diff(target, state, ownership())
-      : diff(inScope(target, scope), inScope(state, scope), ownership())
+      : diff(filterStateByDiffScope(target, scope), filterStateByDiffScope(state, scope), ownership())
     const refused = plan.commands.length === 0 ? [] : await kernel.apply(plan.commands, signal)
     const undoneBefore = undone
     noteFailures(refused, plan.refusals, isFull)
@@ -122,13 +122,17 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
     events.repaired({ commands: commands.slice(0, repairsShownMax), count: commands.length })
   }
 
-  function noteFailures(refused: readonly Failure[], refusals: readonly Refusal[], isComplete: boolean): void {
+  function noteFailures(
+    refused: readonly CommandFailure[],
+    refusals: readonly OwnershipConflict[],
+    isComplete: boolean,
+  ): void {
     const now = new Map(isComplete ? [] : failures)
     for (const { command, reason, text, hint } of refused) {
       // Skipped commands are not reported; the failure that caused them is.
       if (reason !== 'skipped') now.set(commandText(command), hint === undefined ? text : `${text} (${hint})`)
     }
-    for (const refusal of refusals) now.set(...describeRefusal(refusal))
+    for (const refusal of refusals) now.set(...describeOwnershipConflict(refusal))
     const news = [...now].filter(([command, reason]) => failures.get(command) !== reason)
     for (const [command, reason] of news.slice(0, refusalsToldMax)) events.kernelRefused({ command, reason })
     const untold = news.length - refusalsToldMax
@@ -191,17 +195,17 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
 const isFundamental = ({ kind }: NetworkCommand): boolean =>
   kind === 'add-link' || kind === 'set-link' || kind === 'add-address'
 
-const isForeignDevice = ({ kind }: Refusal): boolean => kind === 'foreign-device'
+const isForeignDevice = ({ kind }: OwnershipConflict): boolean => kind === 'foreign-device'
 
 /** Describes a device or route that the overlay cannot create because another program's is in the way, and why. */
-export const describeRefusal = (refusal: Refusal): readonly [what: string, why: string] =>
+export const describeOwnershipConflict = (refusal: OwnershipConflict): readonly [what: string, why: string] =>
   refusal.kind === 'foreign-device'
     ? [`device ${refusal.link.name}`, refusal.why]
     : [
         `route ${refusal.route.destination}`,
-        `${routeText({ ...refusal.existing, gateway: undefined })} of this machine is in its place`,
+        `${formatRoute({ ...refusal.existing, gateway: undefined })} of this machine is in its place`,
       ]
 
 /** A route as `ip route` prints it, with only its type, destination, gateway and device. */
-export const routeText = ({ type, destination, gateway, device }: Route): string =>
+export const formatRoute = ({ type, destination, gateway, device }: Route): string =>
   [type, destination, gateway && `via ${gateway}`, device && `dev ${device}`].filter(Boolean).join(' ')

@@ -7,8 +7,8 @@ import { diff, emptyState, type Kernel, type NetworkState, type Ownership } from
 import type { Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { type Membership, ownershipOf } from '../membership.ts'
-import { describeRefusal } from './kernel-reconciler.ts'
+import { type JoinedNetworkContext, kernelObjectOwnership } from '../membership.ts'
+import { describeOwnershipConflict } from './kernel-reconciler.ts'
 
 /** A route metric that no overlay route uses. */
 const unusedMetric = 4_000_000_156
@@ -17,14 +17,14 @@ const unusedMetric = 4_000_000_156
  * @returns the device's hardware address; `undefined` for a backend without such a device
  * @throws FlannelError `flannel/foreign-device`, `flannel/kernel-refused`
  */
-export async function prepareDevice(
-  membership: Membership,
+export async function prepareVxlanDevice(
+  membership: JoinedNetworkContext,
   external: ExternalInterface,
   state: NetworkState,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { kernel, backend, random } = membership
-  const ownership = ownershipOf(membership, external)
+  const ownership = kernelObjectOwnership(membership, external)
   if (backend.type === 'alloc') return undefined
   if (backend.link === undefined) {
     await checkNetAdmin(kernel, ownership, signal)
@@ -37,7 +37,7 @@ export async function prepareDevice(
   const plan = diff({ ...emptyState, links: [backend.link(external, mac)] }, state, ownership)
   const foreign = plan.refusals.find(({ kind }) => kind === 'foreign-device')
   if (foreign !== undefined) {
-    const [what, why] = describeRefusal(foreign)
+    const [what, why] = describeOwnershipConflict(foreign)
     throw new FlannelError('flannel/foreign-device', `${what} is not ours: ${why}`, {
       hint: `remove it (ip link delete ${backend.device}), or choose another VNI in the network configuration`,
     })
@@ -56,7 +56,7 @@ export async function prepareDevice(
  * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
  * be this machine's own lease from before an address change.
  */
-function isMacClaimed({ view, backend }: Membership, mac: string, { publicIp }: ExternalInterface): boolean {
+function isMacClaimed({ view, backend }: JoinedNetworkContext, mac: string, { publicIp }: ExternalInterface): boolean {
   const claims = [...view.leaseCache.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac

@@ -3,16 +3,23 @@ import type { NetworkState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 
 /** The routes, gateways and MAC addresses of changed leases, before and after the change. */
-export type DiffScope = {
+export type IncrementalDiffScope = {
   readonly destinations: Set<string>
   readonly gateways: Set<string>
   readonly macs: Set<string>
 }
 
-export const emptyScope = (): DiffScope => ({ destinations: new Set(), gateways: new Set(), macs: new Set() })
+export const emptyDiffScope = (): IncrementalDiffScope => ({
+  destinations: new Set(),
+  gateways: new Set(),
+  macs: new Set(),
+})
 
 /** Adds a peer's route, neighbour and FDB entry to the scope. */
-export function addToScope({ destinations, gateways, macs }: DiffScope, { subnet, gateway, mac }: Peer): void {
+export function addPeerToDiffScope(
+  { destinations, gateways, macs }: IncrementalDiffScope,
+  { subnet, gateway, mac }: Peer,
+): void {
   destinations.add(subnet)
   gateways.add(gateway)
   if (mac !== undefined) macs.add(mac)
@@ -21,7 +28,10 @@ export function addToScope({ destinations, gateways, macs }: DiffScope, { subnet
 /**
  * Keeps only the routes, neighbours and FDB entries of the changed peers, and all links and addresses, which they need.
  */
-export const inScope = (state: NetworkState, { destinations, gateways, macs }: DiffScope): NetworkState => ({
+export const filterStateByDiffScope = (
+  state: NetworkState,
+  { destinations, gateways, macs }: IncrementalDiffScope,
+): NetworkState => ({
   links: state.links,
   addresses: state.addresses,
   routes: state.routes.filter(({ destination }) => destinations.has(destination)),

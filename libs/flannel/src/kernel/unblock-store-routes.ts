@@ -14,7 +14,7 @@ const lookApartMs = 3000
 /**
  * Periodically deletes overlay routes that cover etcd's address, until etcd has been read once or the signal aborts.
  */
-export async function unblockStoreRoutes(context: NetworkContext, signal: AbortSignal): Promise<void> {
+export async function removeRoutesBlockingEtcd(context: NetworkContext, signal: AbortSignal): Promise<void> {
   const { kernel, view, storeAddresses = () => [], clock, events } = context
   let isTold = false
   for (;;) {

@@ -3,13 +3,13 @@
 import { isKvError, type Key, type KvEntry, type Revision } from '@cluster/kv'
 import { type Clock, jitteredBackoffMs } from '@cluster/prelude'
 import {
-  type AllocationAnswer,
   type AllocationErrorCode,
   type AllocationStep,
+  type AllocationStepResult,
   beginAllocation,
   continueAllocation,
   describeSubnet,
-  encodeAttributes,
+  encodeLeaseAttributes,
   formatIp4,
   type LeaseAttributes,
   type LeaseListing,
@@ -38,7 +38,7 @@ export type HeldLease = {
   readonly ttlSeconds?: number | undefined
 }
 
-export type AcquireOptions = Pick<NetworkContext, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
+export type AcquireLeaseOptions = Pick<NetworkContext, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
   readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */
@@ -47,7 +47,7 @@ export type AcquireOptions = Pick<NetworkContext, 'kv' | 'keyspace' | 'clock' | 
 
 type Listed = ListedLease & { readonly revision: Revision }
 type Step = AllocationStep<Listed>
-type Done = { readonly answer: AllocationAnswer<Listed>; readonly revision?: Revision | undefined }
+type Done = { readonly answer: AllocationStepResult<Listed>; readonly revision?: Revision | undefined }
 
 /** Maps the allocator's error codes to this library's. */
 const codeOf = {
@@ -64,12 +64,12 @@ const backoff = { initialMs: 250, maxMs: 5000 }
  * @throws FlannelError `flannel/out-of-subnets`, `flannel/no-lease`; `flannel/lease-taken` if the applicant accepts
  *   only one subnet
  */
-export async function acquireLease(options: AcquireOptions, signal: AbortSignal): Promise<HeldLease | undefined> {
+export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSignal): Promise<HeldLease | undefined> {
   const { keyspace, applicant, attributes, deadlineMs, clock, random, events } = options
   const startedMs = clock.monotonicMs()
   let allocation = beginAllocation<Listed>(applicant)
   let revision: Revision | undefined
-  let sent = readClocks(clock)
+  let sent = readMonotonicAndWallTime(clock)
   let failures = 0
   let awayMs = 0
 
@@ -88,7 +88,7 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
     }
     if ('reason' in step && step.kind !== 'pause') events.allocation({ step: step.kind, reason: step.reason })
     try {
-      if (step.kind === 'adopt' || step.kind === 'create') sent = readClocks(clock)
+      if (step.kind === 'adopt' || step.kind === 'create') sent = readMonotonicAndWallTime(clock)
       const done = await doStep(options, step, signal)
       revision = done.revision ?? revision
       allocation = continueAllocation(allocation, done.answer, random)
@@ -110,20 +110,20 @@ export async function acquireLease(options: AcquireOptions, signal: AbortSignal)
   return undefined
 }
 
-async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal): Promise<Done> {
+async function doStep(options: AcquireLeaseOptions, step: Step, signal: AbortSignal): Promise<Done> {
   const { kv, keyspace, attributes, clock } = options
   const pathOf = (key: string): Key => `${keyspace.subnets}/${key}`
   switch (step.kind) {
     case 'list': {
       const { entries } = await kv.range(keyspace.subnets, signal)
-      return { answer: { kind: 'listed', listing: leaseListingOf(entries, keyspace) } }
+      return { answer: { kind: 'listed', listing: toLeaseListing(entries, keyspace) } }
     }
     case 'pause':
       await clock.sleep(step.delayMs, signal)
       return { answer: { kind: 'done' } }
     case 'delete': {
       const { key, attributes: seen, revision } = step.lease
-      const deleted = await releaseLease(kv, { key: pathOf(key), value: encodeAttributes(seen), revision }, signal)
+      const deleted = await releaseLease(kv, { key: pathOf(key), value: encodeLeaseAttributes(seen), revision }, signal)
       if (deleted.ok) return { answer: { kind: 'done' } }
       return { answer: { kind: 'conflict', isGone: deleted.error.found === undefined } }
     }
@@ -131,7 +131,7 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
     case 'create': {
       const key = pathOf(step.kind === 'adopt' ? step.lease.key : step.key)
       const { ttlSeconds } = step
-      const put = await kv.put(key, encodeAttributes(attributes), {
+      const put = await kv.put(key, encodeLeaseAttributes(attributes), {
         onlyIf: step.kind === 'adopt' ? { kind: 'revision', revision: step.lease.revision } : { kind: 'absent' },
         ttlSeconds,
         signal,
@@ -144,7 +144,7 @@ async function doStep(options: AcquireOptions, step: Step, signal: AbortSignal):
 }
 
 /** Converts the entries below `subnets` to the input of the allocator. */
-export function leaseListingOf(entries: readonly KvEntry[], keyspace: Keyspace): LeaseListing<Listed> {
+export function toLeaseListing(entries: readonly KvEntry[], keyspace: Keyspace): LeaseListing<Listed> {
   const leases: Listed[] = []
   const blocked: Subnet[] = []
   for (const entry of entries) {
@@ -157,7 +157,7 @@ export function leaseListingOf(entries: readonly KvEntry[], keyspace: Keyspace):
 }
 
 /** Reads the monotonic and wall clocks. Call it before a lease write, so that our expiry is never later than etcd's. */
-export const readClocks = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
+export const readMonotonicAndWallTime = (clock: Clock): Pick<HeldLease, 'atMonotonicMs' | 'atWallMs'> => ({
   atMonotonicMs: clock.monotonicMs(),
   atWallMs: clock.nowMs(),
 })

@@ -7,20 +7,20 @@ import { isKvError, type KvEntry, type Precondition } from '@cluster/kv'
 import { type Clock, createTrigger, excerpt, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import {
   describeSubnet,
-  encodeAttributes,
+  encodeLeaseAttributes,
   formatIp4,
-  isMachineAddress,
+  isUnicastHostAddress,
   type LeaseAttributes,
-  leaseEndMs,
+  leaseExpiryMs,
   leaseTtlSeconds,
-  parseAttributes,
+  parseLeaseAttributes,
   renewalDelayMs,
   unsetIp4,
 } from '@cluster/subnet'
-import type { Membership } from '../membership.ts'
-import { acquireLease, type HeldLease, readClocks } from './acquire-lease.ts'
+import type { JoinedNetworkContext } from '../membership.ts'
+import { acquireLease, type HeldLease, readMonotonicAndWallTime } from './acquire-lease.ts'
 
-export type LeaseHolder = {
+export type LeaseRenewer = {
   readonly lease: () => HeldLease
   /** Seconds until the next lease renewal; absent for a reservation (a lease without a TTL). */
   readonly renewsInSeconds: () => number | undefined
@@ -58,7 +58,7 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseHolder(options: Membership, acquired: HeldLease): LeaseHolder {
+export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease): LeaseRenewer {
   const { kv, view, config, clock, random, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
@@ -102,19 +102,19 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
    * Decides how to react to an entry at the lease key. If it is this machine's own, adopts it and returns `undefined`.
    */
   function handleEntry(entry: KvEntry): Next | undefined {
-    const attributes = parseAttributes(entry.value)
+    const attributes = parseLeaseAttributes(entry.value)
     const owner = attributes?.publicIp ?? unsetIp4
-    if (isMachineAddress(owner) && owner !== lease.attributes.publicIp && owner !== wanted.publicIp) {
+    if (isUnicastHostAddress(owner) && owner !== lease.attributes.publicIp && owner !== wanted.publicIp) {
       return { kind: 'taken', by: formatIp4(owner) }
     }
-    const text = attributes === undefined ? undefined : encodeAttributes(attributes)
-    if (text === encodeAttributes(lease.attributes) || text === encodeAttributes(wanted)) {
-      take(entry, text === encodeAttributes(wanted) ? wanted : lease.attributes)
+    const text = attributes === undefined ? undefined : encodeLeaseAttributes(attributes)
+    if (text === encodeLeaseAttributes(lease.attributes) || text === encodeLeaseAttributes(wanted)) {
+      take(entry, text === encodeLeaseAttributes(wanted) ? wanted : lease.attributes)
       return undefined
     }
     const waitMs = lastRestoreMs + restoreApartMs - clock.monotonicMs()
     if (waitMs > 0) return { kind: 'wait', ms: Math.min(waitMs, clockCheckMs) }
-    events.leaseRewritten({ subnet, found: excerpt(entry.value), ours: encodeAttributes(wanted) })
+    events.leaseRewritten({ subnet, found: excerpt(entry.value), ours: encodeLeaseAttributes(wanted) })
     isContested = true
     return { kind: 'write', why: 'restore', onlyIf: { kind: 'revision', revision: entry.revision } }
   }
@@ -122,7 +122,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
   function take(entry: KvEntry, attributes: LeaseAttributes): void {
     const isNews = entry.revision !== lease.revision || entry.ttlSeconds !== undefined
     const { revision, ttlSeconds } = entry
-    lease = { ...lease, attributes, ...readClocks(clock), ttlSeconds, revision }
+    lease = { ...lease, attributes, ...readMonotonicAndWallTime(clock), ttlSeconds, revision }
     if (isNews) renewAtMs = nextRenewalMs(options, lease)
     found = undefined
   }
@@ -132,8 +132,8 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
     // A reservation (a lease without a TTL) must not get a TTL when it is rewritten.
     const ttl = lease.ttlSeconds === undefined ? {} : { ttlSeconds: leaseTtlSeconds }
     if (why === 'restore') lastRestoreMs = clock.monotonicMs()
-    const sent = readClocks(clock)
-    const put = await kv.put(lease.key, encodeAttributes(attributes), { onlyIf, ...ttl, signal })
+    const sent = readMonotonicAndWallTime(clock)
+    const put = await kv.put(lease.key, encodeLeaseAttributes(attributes), { onlyIf, ...ttl, signal })
     if (!put.ok) {
       found = put.error.found ?? (await kv.get(lease.key, signal)) ?? 'absent'
       return
@@ -169,7 +169,7 @@ export function createLeaseHolder(options: Membership, acquired: HeldLease): Lea
     renewsInSeconds: () =>
       renewAtMs === Number.POSITIVE_INFINITY ? undefined : (renewAtMs - clock.monotonicMs()) / 1000,
     update(attributes) {
-      if (encodeAttributes(attributes) === encodeAttributes(wanted)) return
+      if (encodeLeaseAttributes(attributes) === encodeLeaseAttributes(wanted)) return
       wanted = attributes
       trigger.notify()
     },
@@ -214,10 +214,10 @@ const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
 /** The monotonic time of the next renewal; infinite for a reservation. */
-function nextRenewalMs({ settings, clock, random, events }: Membership, lease: HeldLease): number {
+function nextRenewalMs({ settings, clock, random, events }: JoinedNetworkContext, lease: HeldLease): number {
   if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
   const nowMs = clock.monotonicMs()
-  const endMs = leaseEndMs(lease.atMonotonicMs, lease.ttlSeconds)
+  const endMs = leaseExpiryMs(lease.atMonotonicMs, lease.ttlSeconds)
   const delayMs = renewalDelayMs({ nowMs, endMs, marginSeconds: settings.renewMarginMinutes * 60, random })
   events.leaseRenews({ subnet: describeSubnet(lease.subnet), inSeconds: Math.round(delayMs / 1000) })
   return nowMs + delayMs

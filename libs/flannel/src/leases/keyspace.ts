@@ -28,5 +28,5 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
 /**
  * The interface alias (`ip link set alias`) that marks this network's devices, so that other networks leave them alone.
  */
-export const deviceAliasOf = ({ root }: Keyspace): string =>
+export const networkDeviceAlias = ({ root }: Keyspace): string =>
   `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

@@ -2,13 +2,13 @@
  * A cache of all parsed leases. Only changed entries are parsed again, because in a large network leases change one at
  * a time. Pure.
  */
-import { isBelow, type Key, type KvEntry, type Revision } from '@cluster/kv'
+import { isKeyUnderPrefix, type Key, type KvEntry, type Revision } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
 import {
   describeSubnet,
   formatIp4,
+  type InvalidLeaseReason,
   type LeaseAttributes,
-  type LeaseFault,
   type Subnet,
   subnetsOverlap,
 } from '@cluster/subnet'
@@ -33,10 +33,10 @@ export type CachedLease = {
 }
 
 /** A key below `subnets` that is not a valid lease. */
-export type InvalidKey = {
+export type InvalidLeaseKey = {
   /** The key for display: truncated, with control characters escaped. */
   readonly keyText: string
-  readonly fault: LeaseFault
+  readonly fault: InvalidLeaseReason
   readonly reason: string
 }
 
@@ -47,7 +47,7 @@ const afterLossMs = 30_000
 export type LeaseCache = {
   /** The leases, by the last segment of their key. This is the live map, which `read` changes. */
   readonly leases: ReadonlyMap<string, CachedLease>
-  readonly junk: ReadonlyMap<Key, InvalidKey>
+  readonly junk: ReadonlyMap<Key, InvalidLeaseKey>
   /**
    * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, the store has
    * lost them and the machines still run. Such leases are kept for 30 seconds, unless a new lease contradicts them.
@@ -57,7 +57,7 @@ export type LeaseCache = {
     entries: ReadonlyMap<Key, KvEntry>,
     monotonicMs: number,
     isOtherStore?: boolean,
-  ) => { readonly changed: boolean; readonly newJunk: readonly InvalidKey[]; readonly lost: number }
+  ) => { readonly changed: boolean; readonly newJunk: readonly InvalidLeaseKey[]; readonly lost: number }
   /**
    * The monotonic time until which leases that vanished in a wipe of the store stay cached; `undefined` if there are
    * none.
@@ -74,7 +74,7 @@ export type LeaseCache = {
 export function createLeaseCache(subnets: Key): LeaseCache {
   const seen = new Map<Key, KvEntry>()
   const leases = new Map<string, CachedLease>()
-  const junk = new Map<Key, InvalidKey>()
+  const junk = new Map<Key, InvalidLeaseKey>()
   /** The leases that the store has lost, by short key, with the end of their grace period. */
   const lost = new Map<string, number>()
   const shortKey = (key: Key): string => key.slice(subnets.length + 1)
@@ -113,12 +113,12 @@ export function createLeaseCache(subnets: Key): LeaseCache {
     read(entries, monotonicMs, isOtherStore = false) {
       let changed = false
       let lostNow = 0
-      const newJunk: InvalidKey[] = []
+      const newJunk: InvalidLeaseKey[] = []
       const news: CachedLease[] = []
       const isLoss = isOtherStore || areAllGone(entries)
       for (const [key, entry] of entries) {
         const before = seen.get(key)
-        if (before === entry || !isBelow(subnets, key)) continue
+        if (before === entry || !isKeyUnderPrefix(subnets, key)) continue
         seen.set(key, entry)
         lost.delete(shortKey(key))
         const known = leases.get(shortKey(key))

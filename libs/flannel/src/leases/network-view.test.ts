@@ -4,7 +4,7 @@ import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createFlannelEvents } from '../events.ts'
 import { createKeyspace } from './keyspace.ts'
-import { createNetworkView } from './network-view.ts'
+import { createNetworkWatchCache } from './network-view.ts'
 
 const prefix = '/coreos.com/network'
 
@@ -23,7 +23,7 @@ it('hears of the store again at once when it reconnects, although its watch hang
       return watches === 1 ? silence(signal) : store.watch(key, after, signal)
     },
   }
-  const view = createNetworkView({
+  const view = createNetworkWatchCache({
     kv,
     keyspace: createKeyspace(prefix),
     clock,

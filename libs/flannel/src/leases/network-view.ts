@@ -6,12 +6,12 @@
 import { follow, type Key, type KvEntry } from '@cluster/kv'
 import type { FlannelEvents } from '../events.ts'
 import { Listeners } from '../listeners.ts'
-import type { FlannelPorts } from '../options.ts'
+import type { FlannelDependencies } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createLeaseCache, type LeaseCache } from './lease-cache.ts'
 
 /** Which parts of the cached network configuration and leases a watch update changed. */
-export type ViewChange = {
+export type NetworkCacheChange = {
   /** A lease appeared, vanished or has another value. */
   readonly leasesChanged: boolean
   readonly configChanged: boolean
@@ -19,7 +19,7 @@ export type ViewChange = {
   readonly resync: boolean
 }
 
-export type NetworkView = {
+export type NetworkWatchCache = {
   readonly leaseCache: LeaseCache
   /** Whether the store was ever read. */
   readonly isKnown: () => boolean
@@ -29,7 +29,7 @@ export type NetworkView = {
   readonly entry: (key: Key) => KvEntry | undefined
   readonly unreachableSinceMs: () => number | undefined
   /** Emits an event whenever the cached configuration and leases are updated from the store. */
-  readonly changes: Listeners<ViewChange>
+  readonly changes: Listeners<NetworkCacheChange>
 
   /**
    * Restarts the read and the watch. Call it when this machine's address changes: the old connection is dead, and would
@@ -40,13 +40,16 @@ export type NetworkView = {
   readonly run: (signal: AbortSignal) => Promise<void>
 }
 
-type ViewContext = Pick<FlannelPorts, 'kv' | 'clock' | 'random' | 'log'> & { keyspace: Keyspace; events: FlannelEvents }
+type ViewContext = Pick<FlannelDependencies, 'kv' | 'clock' | 'random' | 'log'> & {
+  keyspace: Keyspace
+  events: FlannelEvents
+}
 
 /** Creates the cache of a network's configuration and leases. It is empty until `run` has read the store. */
-export function createNetworkView(context: ViewContext): NetworkView {
+export function createNetworkWatchCache(context: ViewContext): NetworkWatchCache {
   const { kv, keyspace, clock, random, log, events } = context
   const leaseCache = createLeaseCache(keyspace.subnets)
-  const changes = new Listeners<ViewChange>()
+  const changes = new Listeners<NetworkCacheChange>()
   let entries: ReadonlyMap<Key, KvEntry> | undefined
   let configText: string | undefined
   let revision = 0

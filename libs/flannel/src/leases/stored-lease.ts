@@ -2,12 +2,12 @@
  * Validates an entry below `subnets` as a lease. Entries are untrusted, because any client of the store can write them.
  * Pure.
  */
-import { isBelow, type Key, type KvEntry } from '@cluster/kv'
+import { isKeyUnderPrefix, type Key, type KvEntry } from '@cluster/kv'
 import { describeSubnet, type ParsedLease, readLease, subnetKey } from '@cluster/subnet'
 
 /** Parses an entry; `undefined` if its key is not below `subnets`. */
 export function readStoredLease(subnets: Key, { key, value, ttlSeconds }: KvEntry): ParsedLease | undefined {
-  if (!isBelow(subnets, key)) return undefined
+  if (!isKeyUnderPrefix(subnets, key)) return undefined
   const name = key.slice(subnets.length + 1)
   const reading = readLease({ key: name, value, ttlSeconds })
   if (reading.kind === 'junk') return reading

@@ -10,7 +10,7 @@ import {
   formatIp4,
   formatNet4,
   type Ip4,
-  isMachineAddress,
+  isUnicastHostAddress,
   type Net4,
   net4Contains,
   nets4Overlap,
@@ -20,12 +20,12 @@ import {
   toIp4,
   unsetIp4,
 } from '@cluster/subnet'
-import type { Backend, DeviceLookup, LocalNode, Peer } from '../backends/backend.ts'
-import type { Problem } from '../errors.ts'
+import type { Backend, LocalNode, OnLinkDeviceLookup, Peer } from '../backends/backend.ts'
+import type { ProblemWithHint } from '../errors.ts'
 import type { CachedLease } from '../leases/lease-cache.ts'
 
 /** Why a lease does not become a peer. Log lines are rate-limited by cause. */
-export type RejectionCause =
+export type LeaseRejectionCause =
   | 'backend'
   | 'data'
   | 'vni'
@@ -46,12 +46,22 @@ export type RejectionCause =
 export type PeerDecision =
   | { readonly kind: 'peer'; readonly lease: CachedLease; readonly peer: Peer }
   /** The lease is harmless, but this backend cannot reach its machine. */
-  | { readonly kind: 'ignored'; readonly lease: CachedLease; readonly cause: RejectionCause; readonly reason: string }
+  | {
+      readonly kind: 'ignored'
+      readonly lease: CachedLease
+      readonly cause: LeaseRejectionCause
+      readonly reason: string
+    }
   /** The lease is invalid, or its route would be harmful. */
-  | { readonly kind: 'refused'; readonly lease: CachedLease; readonly cause: RejectionCause; readonly reason: string }
+  | {
+      readonly kind: 'refused'
+      readonly lease: CachedLease
+      readonly cause: LeaseRejectionCause
+      readonly reason: string
+    }
 
 /** The local facts that other machines' leases are checked against. */
-export type LocalContext = LocalNode & {
+export type LeaseEvaluationContext = LocalNode & {
   readonly backend: Backend
   /** The key of our own lease. */
   readonly ownKey: string
@@ -60,7 +70,7 @@ export type LocalContext = LocalNode & {
 }
 
 /** The machines that packets can be sent to. */
-export const peersOf = (decisions: readonly PeerDecision[]): readonly Peer[] =>
+export const acceptedPeers = (decisions: readonly PeerDecision[]): readonly Peer[] =>
   decisions.filter((decision) => decision.kind === 'peer').map(({ peer }) => peer)
 
 /**
@@ -70,7 +80,7 @@ export type LocalTopology = {
   /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]
   /** Finds the network device through which an IP address is on-link; `undefined` if its best route has a gateway. */
-  readonly linkTo: DeviceLookup
+  readonly linkTo: OnLinkDeviceLookup
   /** Addresses that cannot be a peer: this machine's own, and the network and broadcast addresses of its links. */
   readonly notOthers: ReadonlySet<Ip4>
   /** The addresses of the store. */
@@ -80,9 +90,9 @@ export type LocalTopology = {
 }
 
 /** Extracts the local topology from the kernel state. Store addresses that are not IPv4 are ignored. */
-export function topologyOf(
+export function extractLocalTopology(
   state: NetworkState,
-  { network, devices }: Pick<LocalContext, 'network' | 'devices'>,
+  { network, devices }: Pick<LeaseEvaluationContext, 'network' | 'devices'>,
   storeAddresses: readonly string[],
 ): LocalTopology {
   const outside: { readonly net: Net4; readonly route: Route }[] = []
@@ -120,14 +130,19 @@ export function topologyOf(
 /** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
 export function evaluateLease(
   lease: CachedLease,
-  local: LocalContext,
+  local: LeaseEvaluationContext,
   topology: LocalTopology,
 ): PeerDecision | undefined {
   if (lease.key === local.ownKey) return undefined
   const { network, own, external, backend } = local
   const { attributes, publicIpText } = lease
   const net = lease.subnet.v4
-  const refused = (cause: RejectionCause, reason: string): PeerDecision => ({ kind: 'refused', lease, cause, reason })
+  const refused = (cause: LeaseRejectionCause, reason: string): PeerDecision => ({
+    kind: 'refused',
+    lease,
+    cause,
+    reason,
+  })
 
   if (net === undefined) return { kind: 'ignored', lease, cause: 'no-ipv4', reason: 'it has no IPv4 subnet' }
   if (attributes.publicIp === unsetIp4) return refused('no-owner', 'it names no owner')
@@ -141,7 +156,7 @@ export function evaluateLease(
     const reason = `it has our own public address ${publicIpText}: a former lease of this machine, or a second machine`
     return refused('own-address', reason)
   }
-  if (!isMachineAddress(attributes.publicIp) || topology.notOthers.has(attributes.publicIp)) {
+  if (!isUnicastHostAddress(attributes.publicIp) || topology.notOthers.has(attributes.publicIp)) {
     return refused('no-machine', `its public address ${publicIpText} is not that of another machine`)
   }
   if (net4Contains(network, attributes.publicIp)) {
@@ -176,10 +191,10 @@ const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
  */
 export function findNetworkOverlap(
   state: NetworkState,
-  { network, external, devices }: Pick<LocalContext, 'network' | 'external' | 'devices'>,
+  { network, external, devices }: Pick<LeaseEvaluationContext, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],
-): Problem | undefined {
-  const { connected, stores } = topologyOf(state, { network, devices }, storeAddresses)
+): ProblemWithHint | undefined {
+  const { connected, stores } = extractLocalTopology(state, { network, devices }, storeAddresses)
   const kindOf = (name: string | undefined): string => state.links.find((link) => link.name === name)?.kind ?? 'none'
   const routes = connected.flatMap(({ net, route: { device } }) =>
     device === external.device || outwardKinds.has(kindOf(device)) ? [{ destination: net, device: device ?? '?' }] : [],

@@ -5,26 +5,26 @@
 import { emptyState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 import type { FlannelEvents } from '../events.ts'
-import { addToScope, type DiffScope, emptyScope } from '../kernel/scope.ts'
+import { addPeerToDiffScope, emptyDiffScope, type IncrementalDiffScope } from '../kernel/scope.ts'
 import type { CachedLease } from '../leases/lease-cache.ts'
 import {
+  acceptedPeers,
   evaluateLease,
-  type LocalContext,
+  extractLocalTopology,
+  type LeaseEvaluationContext,
   type LocalTopology,
   type PeerDecision,
-  peersOf,
-  topologyOf,
 } from './evaluate-lease.ts'
-import { resolveConflicts } from './resolve-conflicts.ts'
+import { resolveLeaseConflicts } from './resolve-conflicts.ts'
 
 export type PeerCache = {
   readonly decisions: () => readonly PeerDecision[]
   /** The machines that packets can be sent to; the same list as long as nothing changed. */
   readonly peers: () => readonly Peer[]
   /** Checks the leases that have changed. */
-  readonly read: (leases: ReadonlyMap<string, CachedLease>, local: LocalContext) => void
+  readonly read: (leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext) => void
   /** The kernel objects affected by changes since the last call; `undefined` means all. */
-  readonly takeScope: () => DiffScope | undefined
+  readonly takeScope: () => IncrementalDiffScope | undefined
   /**
    * Updates the local routes and addresses that leases are validated against. Cached results stay if nothing changed.
    */
@@ -34,10 +34,10 @@ export type PeerCache = {
 }
 
 export function createPeerCache(
-  { network, backend }: Pick<LocalContext, 'network' | 'backend'>,
+  { network, backend }: Pick<LeaseEvaluationContext, 'network' | 'backend'>,
   events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
 ): PeerCache {
-  let topology = topologyOf(emptyState, { network, devices: new Set() }, [])
+  let topology = extractLocalTopology(emptyState, { network, devices: new Set() }, [])
   /** The last evaluation of each lease, by lease key. */
   const evaluated = new Map<string, { readonly lease: CachedLease; readonly decision: PeerDecision | undefined }>()
   const told = new Map<string, string>()
@@ -45,14 +45,14 @@ export function createPeerCache(
   /** Peers that lost a conflict with an older lease, by lease key. */
   let claimed: ReadonlyMap<string, Peer> = new Map()
   let peers: readonly Peer[] = []
-  let scope: DiffScope | undefined
+  let scope: IncrementalDiffScope | undefined
 
   const touch = (decision: PeerDecision | undefined): void => {
-    if (scope !== undefined && decision?.kind === 'peer') addToScope(scope, decision.peer)
+    if (scope !== undefined && decision?.kind === 'peer') addPeerToDiffScope(scope, decision.peer)
   }
 
   /** Validates the new and changed leases, and returns whether any cached result changed. */
-  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LocalContext): boolean {
+  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext): boolean {
     let changed = evaluated.size !== leases.size
     for (const [key, lease] of leases) {
       const before = evaluated.get(key)
@@ -84,7 +84,8 @@ export function createPeerCache(
     for (const [index, decision] of before.entries())
       if (decision.kind === 'peer' && decision !== decisions[index]) now.set(decision.lease.key, decision.peer)
     if (scope !== undefined) {
-      for (const [key, peer] of [...claimed, ...now]) if (claimed.has(key) !== now.has(key)) addToScope(scope, peer)
+      for (const [key, peer] of [...claimed, ...now])
+        if (claimed.has(key) !== now.has(key)) addPeerToDiffScope(scope, peer)
     }
     claimed = now
   }
@@ -113,15 +114,15 @@ export function createPeerCache(
       if (!evaluateChanges(leases, local)) return
       const all: PeerDecision[] = []
       for (const { decision } of evaluated.values()) if (decision !== undefined) all.push(decision)
-      decisions = resolveConflicts(all)
+      decisions = resolveLeaseConflicts(all)
       for (const decision of decisions) tell(decision)
       noteClaims(all)
-      peers = peersOf(decisions)
+      peers = acceptedPeers(decisions)
       events.peers({ usable: peers.length, known: decisions.length })
     },
     takeScope() {
       const taken = scope
-      scope = emptyScope()
+      scope = emptyDiffScope()
       return taken
     },
     look(next) {

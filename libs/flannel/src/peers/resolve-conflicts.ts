@@ -8,7 +8,7 @@ import type { PeerDecision } from './evaluate-lease.ts'
 type Claim = PeerDecision & { readonly kind: 'peer' }
 
 /** Of two leases with overlapping subnets or the same MAC address, marks the newer as refused. The order is kept. */
-export function resolveConflicts(decisions: readonly PeerDecision[]): readonly PeerDecision[] {
+export function resolveLeaseConflicts(decisions: readonly PeerDecision[]): readonly PeerDecision[] {
   const claims = decisions.filter((decision) => decision.kind === 'peer')
   const book = createClaimBook(claims)
   // Fast path: without conflicts the order does not matter, which avoids sorting thousands of leases at each change.

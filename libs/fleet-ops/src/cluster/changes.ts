@@ -15,7 +15,11 @@ const debounceMs = 250
  *
  * @throws the signal's reason on abort
  */
-export async function* clusterChanges({ fleet, clock = systemClock, signal }: OpsContext): AsyncGenerator<void, never> {
+export async function* watchClusterChanges({
+  fleet,
+  clock = systemClock,
+  signal,
+}: OpsContext): AsyncGenerator<void, never> {
   const closing = new AbortController()
   const trigger = createTrigger(clock)
   let stream: 'closed' | 'connecting' | 'synced' | 'unsupported' = 'closed'

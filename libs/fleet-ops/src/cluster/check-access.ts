@@ -1,7 +1,7 @@
 /** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
-import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
+import { decide, type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import type { FleetAccessRules } from '@cluster/fleet-api/browser'
-import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
+import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 
 const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
@@ -35,7 +35,7 @@ export async function checkAccess(
   const { kind, rule } = decide(
     { kind: 'user', name: user, roles },
     isRun ? { ...access, action: 'run' } : access,
-    fleetRules,
+    fleetAccessRules,
   )
   return { isAllowed: kind === 'allow', rule }
 }
@@ -53,5 +53,5 @@ function accessOf(verb: string, what: string | undefined): FleetAccess | undefin
   if (verbs.read.includes(verb)) return { action: 'read' }
   if (verbs.manage.includes(verb)) return { action: 'manage', machine: what }
   const action = verbs.run.includes(verb) ? 'run' : verbs.submit.includes(verb) ? 'submit' : undefined
-  return action === undefined || what === undefined ? undefined : { action, unit: defaultFleetSuffix(what) }
+  return action === undefined || what === undefined ? undefined : { action, unit: withDefaultServiceSuffix(what) }
 }

@@ -1,18 +1,18 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
 import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
-import { hashOptions, readRequirements, type UnitOption, type UnitRules } from '@cluster/unit-file'
+import { hashOptions, readRequirements, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
 
 /** The fields of a machine that are needed to explain the placement of units. */
 export type ListedMachine = Pick<FleetMachine, 'id' | 'metadata' | 'cordon'>
 
 /** The fields of a published unit state that are needed to explain the placement of units. */
-export type ListedState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
+export type ListedUnitState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
 
 export type ClusterSnapshot = {
   /** Units by name. */
   readonly units: ReadonlyMap<string, FleetUnit>
-  readonly states: readonly ListedState[]
+  readonly states: readonly ListedUnitState[]
   /** The units and machines as input for the scheduler. */
   readonly state: ClusterState
 }
@@ -21,7 +21,7 @@ export type ClusterSnapshot = {
 export const createSnapshot = (
   units: readonly FleetUnit[],
   machines: readonly ListedMachine[],
-  states: readonly ListedState[] = [],
+  states: readonly ListedUnitState[] = [],
 ): ClusterSnapshot => ({
   units: new Map(units.map((unit) => [unit.name, unit])),
   states,
@@ -36,7 +36,7 @@ const plannedMachine = ({ id, metadata, cordon }: ListedMachine): Machine => ({
 })
 
 /** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */
-export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): ClusterState => ({
+export const toLegacySchedulerState = ({ state, units }: ClusterSnapshot): ClusterState => ({
   ...state,
   units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
 })
@@ -45,7 +45,7 @@ export const stateForOriginalFleet = ({ state, units }: ClusterSnapshot): Cluste
 export const toSchedulerUnits = (units: readonly FleetUnit[]): readonly Unit[] =>
   withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
 
-const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitRules): Unit => {
+const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitParserDialect): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)
   return {
     name,

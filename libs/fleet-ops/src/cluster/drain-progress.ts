@@ -1,5 +1,5 @@
-/** Computes the progress of a drain. The scheduling rule is `withoutDrained` in @cluster/scheduler. */
-import { planCluster, withoutDrained } from '@cluster/scheduler'
+/** Computes the progress of a drain. The scheduling rule is `withoutDrainedMachines` in @cluster/scheduler. */
+import { planCluster, withoutDrainedMachines } from '@cluster/scheduler'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
 
 /** The units that remain on drained machines, by name. */
@@ -56,6 +56,6 @@ function unitsThatMove({ state }: ClusterSnapshot, machines: ReadonlySet<string>
   const drained = state.machines.map((machine) =>
     machines.has(machine.id) ? { ...machine, isDrained: true } : machine,
   )
-  const { tasks } = planCluster(withoutDrained({ ...state, machines: drained }))
+  const { tasks } = planCluster(withoutDrainedMachines({ ...state, machines: drained }))
   return new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unschedule' ? [unit] : [])))
 }

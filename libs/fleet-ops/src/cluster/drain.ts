@@ -1,8 +1,8 @@
 /** Drains machines: predicts the moves, sets the cordons, and waits until every unit that fits elsewhere has left. */
 import { isClusterError } from '@cluster/prelude'
-import { createPlanner, drainMachines } from '@cluster/scheduler'
+import { createPlanner, machineDrainChanges } from '@cluster/scheduler'
 import type { OpsContext } from '../context.ts'
-import { type Consequences, consequencesOf } from '../explain/consequences.ts'
+import { type PlacementImpact, predictPlacementImpact } from '../explain/consequences.ts'
 import { poll } from '../wait/poll.ts'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
 import { type DrainProgress, drainProgress, unitsAssignedTo } from './drain-progress.ts'
@@ -16,7 +16,7 @@ export type DrainResult = DrainProgress & {
   /** Whether the drain has finished; false if the wait timed out. */
   readonly isOver: boolean
   /** Units that were on the drained machines and are on other machines now. */
-  readonly moved: Consequences['moves']
+  readonly moved: PlacementImpact['moves']
 }
 
 export type DrainOptions = {
@@ -27,8 +27,12 @@ export type DrainOptions = {
 }
 
 /** Predicts what the engine would do if these machines were drained. */
-export const previewDrain = (snapshot: ClusterSnapshot, machineIds: readonly string[]): Consequences =>
-  consequencesOf(createPlanner(snapshot.state), { changes: drainMachines(machineIds), drained: machineIds }, snapshot)
+export const previewDrain = (snapshot: ClusterSnapshot, machineIds: readonly string[]): PlacementImpact =>
+  predictPlacementImpact(
+    createPlanner(snapshot.state),
+    { changes: machineDrainChanges(machineIds), drained: machineIds },
+    snapshot,
+  )
 
 /** Drains the machines, and waits until no unit is leaving or stopping on them. @throws FleetApiError */
 export async function* drain(

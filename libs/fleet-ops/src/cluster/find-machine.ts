@@ -6,7 +6,7 @@
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
-import { isPattern } from '../files/unit-argument.ts'
+import { isGlobPattern } from '../files/unit-argument.ts'
 import { joinTruncated } from '../text.ts'
 import { type MachinesById, machineLabel, machinesById } from './machine-label.ts'
 
@@ -76,11 +76,11 @@ export function filterMachines(
   const wanted = new Set<string>()
   const complaints: string[] = []
   for (const arg of args) {
-    const found = isPattern(arg) ? undefined : findMachine(arg, byId)
+    const found = isGlobPattern(arg) ? undefined : findMachine(arg, byId)
     if (found?.ok === true) wanted.add(found.value.id)
     else if (found !== undefined) complaints.push(`Cannot list ${arg}: ${found.error}`)
   }
-  const patterns = args.filter(isPattern)
+  const patterns = args.filter(isGlobPattern)
   const matchesPattern = (machine: FleetMachine): boolean =>
     [machine.id, machine.primaryIp, ...hostNames(machine)].some((name) => patterns.some((one) => matchGlob(one, name)))
   const hasMetadata = ({ metadata }: FleetMachine): boolean =>

@@ -9,9 +9,9 @@ import { findMachine } from './find-machine.ts'
 import { machinesById } from './machine-label.ts'
 
 /** `message` is the original fleetctl's text; `more` is an additional hint. */
-export type MachineTargetError = { readonly message: string; readonly more?: string | undefined }
+export type SshTargetError = { readonly message: string; readonly more?: string | undefined }
 
-export type MachineTarget = {
+export type SshTarget = {
   readonly machineName: string
   readonly unitName: string
   /** A positional argument that may name a machine or a unit; absent if `machineName` or `unitName` is set. */
@@ -19,10 +19,10 @@ export type MachineTarget = {
 }
 
 /** Resolves the target of `fleetctl ssh`. @throws FleetApiError */
-export async function resolveMachineTarget(
+export async function resolveSshTarget(
   { fleet, signal }: OpsContext,
-  { machineName, unitName, either }: MachineTarget,
-): Promise<Result<FleetMachine, MachineTargetError>> {
+  { machineName, unitName, either }: SshTarget,
+): Promise<Result<FleetMachine, SshTargetError>> {
   const refuse = (message: string, more?: string) => err({ message, more })
   if (machineName !== '' && unitName !== '')
     return refuse('Both machine and unit flags provided, please specify only one.')

@@ -26,5 +26,5 @@ export const readMachines = async ({ fleet, signal }: OpsContext): Promise<Machi
   machinesById(await fleet.listMachines(signal))
 
 /** The states of one unit: one for each machine that has it. */
-export const statesOf = ({ states }: Pick<FleetSnapshot, 'states'>, unit: string): readonly FleetUnitState[] =>
+export const statesForUnit = ({ states }: Pick<FleetSnapshot, 'states'>, unit: string): readonly FleetUnitState[] =>
   states.filter(({ name }) => name === unit)

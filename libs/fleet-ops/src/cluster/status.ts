@@ -1,18 +1,18 @@
 /** The health of a whole cluster: counts, and the problems that need an operator's attention. */
 import {
+  catchUnsupportedRoute,
   type FleetCertificate,
   type FleetMachine,
-  type FleetStore,
+  type FleetStoreMembership,
   type FleetUnit,
   type FleetUnitState,
-  orUnsupported,
 } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
-import { groupReasons } from '../explain/machine-reasons.ts'
+import { groupPlacementReasons } from '../explain/machine-reasons.ts'
 import { pluralize } from '../text.ts'
-import { unitReasonOf } from '../wait/unit-status.ts'
+import { deriveUnitFailureReason } from '../wait/unit-status.ts'
 import { isGlobal } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
@@ -42,11 +42,11 @@ export type UnitCounts = {
 
 export type ClusterStatus =
   /** Without a quorum of the store, nothing else can be read. */
-  | { readonly kind: 'no-quorum'; readonly store: FleetStore; readonly problems: readonly ClusterProblem[] }
+  | { readonly kind: 'no-quorum'; readonly store: FleetStoreMembership; readonly problems: readonly ClusterProblem[] }
   | {
       readonly kind: 'available'
       /** Absent if the store is external or has a single member. */
-      readonly store: FleetStore | undefined
+      readonly store: FleetStoreMembership | undefined
       readonly machines: MachinesById
       /** The ID of the engine's leader; absent if there is none, or the server is the original fleetd. */
       readonly engine: string | undefined
@@ -70,9 +70,9 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
     fleet.listMachines(signal),
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
-    orUnsupported(fleet.engine(signal)),
-    orUnsupported(fleet.brake(signal)),
-    orUnsupported(fleet.certificates(signal)),
+    catchUnsupportedRoute(fleet.engine(signal)),
+    catchUnsupportedRoute(fleet.brake(signal)),
+    catchUnsupportedRoute(fleet.certificates(signal)),
   ])
   const machines = machinesById(listed)
   const certificates = allCertificates === 'unsupported' ? [] : allCertificates
@@ -101,9 +101,9 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
   }
 }
 
-async function readStore({ fleet, signal }: OpsContext): Promise<FleetStore | undefined> {
+async function readStore({ fleet, signal }: OpsContext): Promise<FleetStoreMembership | undefined> {
   try {
-    const store = await orUnsupported(fleet.store(signal))
+    const store = await catchUnsupportedRoute(fleet.store(signal))
     return store === 'unsupported' || store.members.length === 0 ? undefined : store
   } catch (error) {
     if (isClusterError(error, 'fleet-api/refused') || isClusterError(error, 'fleet-api/unavailable')) return undefined
@@ -111,7 +111,7 @@ async function readStore({ fleet, signal }: OpsContext): Promise<FleetStore | un
   }
 }
 
-function storeProblems(members: FleetStore['members']): readonly ClusterProblem[] {
+function storeProblems(members: FleetStoreMembership['members']): readonly ClusterProblem[] {
   // Every live member complains about an unreachable one, by its ID. Report the unreachable member once instead.
   const isNew = (problem: string): boolean =>
     !members.some(({ id, behind }) => behind === undefined && problem.includes(id))
@@ -137,7 +137,7 @@ function classifyUnits(units: readonly FleetUnit[], states: readonly FleetUnitSt
     ({ name, activeState, report: { reason } = {} }) =>
       wantedNames.has(name) && (activeState === 'failed' || (reason !== undefined && reason.kind !== 'condition')),
   )
-  const isHeld = (state: FleetUnitState): boolean => delayReasons.includes(unitReasonOf(state).kind)
+  const isHeld = (state: FleetUnitState): boolean => delayReasons.includes(deriveUnitFailureReason(state).kind)
   const [held, failed] = [unhealthy.filter(isHeld), unhealthy.filter((state) => !isHeld(state))]
   const countUnits = (matches: (state: FleetUnitState) => boolean): number =>
     new Set(states.filter(matches).map(({ name }) => name)).size
@@ -184,14 +184,14 @@ const cordonProblem = ({ id, cordon }: FleetMachine): readonly ClusterProblem[] 
 
 function stateProblem(kind: 'failed' | 'waiting', state: FleetUnitState): ClusterProblem {
   const { name, machineId } = state
-  const message = `${name}${kind === 'failed' ? ' failed' : ''} on ${machineId}: ${unitReasonOf(state).text}`
+  const message = `${name}${kind === 'failed' ? ' failed' : ''} on ${machineId}: ${deriveUnitFailureReason(state).text}`
   return { kind, about: name, message, next: `fleetctl status ${name}` }
 }
 
 async function schedulingProblem({ fleet, signal }: OpsContext, name: string, index: number): Promise<ClusterProblem> {
-  const answer = index < explainedUnitsMax ? await orUnsupported(fleet.why(name, signal)) : undefined
+  const answer = index < explainedUnitsMax ? await catchUnsupportedRoute(fleet.why(name, signal)) : undefined
   const { lines = [], machines = [] } = typeof answer === 'object' ? answer : {}
-  const reasons = groupReasons(machines).map(
+  const reasons = groupPlacementReasons(machines).map(
     ({ reasons }) => `${pluralize(reasons.length, 'machine')}: ${reasons[0].text}`,
   )
   const message = lines[0] ?? `${name} waits for a machine`

@@ -1,5 +1,5 @@
 /** The members of the store inside fleetd: finding them by name, and waiting for a change of membership. */
-import { type FleetStore, type FleetStoreMember, orUnsupported } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type FleetStoreMember, type FleetStoreMembership } from '@cluster/fleet-api/browser'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
@@ -11,10 +11,13 @@ import type { MachinesById } from './machine-label.ts'
  *
  * @param retries whether to tolerate errors for 30 s, as while fleetd restarts or the store elects a leader
  */
-export const pollStore = (context: OpsContext, { retries = true } = {}): AsyncIterable<FleetStore> =>
-  poll<FleetStore>(context, {
+export const pollStoreMembership = (
+  context: OpsContext,
+  { retries = true } = {},
+): AsyncIterable<FleetStoreMembership> =>
+  poll<FleetStoreMembership>(context, {
     async *attempt() {
-      const store = await orUnsupported(context.fleet.store(context.signal))
+      const store = await catchUnsupportedRoute(context.fleet.store(context.signal))
       if (store !== 'unsupported') yield store
       return false
     },
@@ -24,7 +27,11 @@ export const pollStore = (context: OpsContext, { retries = true } = {}): AsyncIt
   })
 
 /** Derives a machine's peer URL, with the scheme and port of the existing members. A URL argument is used as given. */
-export function peerUrlOf(wanted: string, { members }: FleetStore, machines: MachinesById): Result<string, string> {
+export function derivePeerUrl(
+  wanted: string,
+  { members }: FleetStoreMembership,
+  machines: MachinesById,
+): Result<string, string> {
   if (/^https?:\/\//.test(wanted)) return ok(wanted.replace(/\/+$/, ''))
   const machine = findMachine(wanted, machines)
   const isPlace = /^[\w.-]+(:\d+)?$|^\[?[\da-f:.]+\]?(:\d+)?$/i.test(wanted) && /[.:]/.test(wanted)
@@ -43,7 +50,7 @@ export function peerUrlOf(wanted: string, { members }: FleetStore, machines: Mac
 /** Finds store members by name, ID, address or peer URL. This also works for members whose machines are down. */
 export function findStoreMembers(
   wanted: string,
-  { members }: FleetStore,
+  { members }: FleetStoreMembership,
   machines: MachinesById,
 ): readonly FleetStoreMember[] {
   const machine = findMachine(wanted, machines)

@@ -4,17 +4,17 @@ import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { pluralize } from '../text.ts'
 import { checkNetwork } from './check-network.ts'
-import type { HostCheck, HostProbe } from './host-probe.ts'
+import type { HostCheckResult, HostProbe } from './host-probe.ts'
 
-const good = (about: HostCheck['about'], message: string): HostCheck => ({ about, state: 'good', message })
+const good = (about: HostCheckResult['about'], message: string): HostCheckResult => ({ about, state: 'good', message })
 
 /** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, ports, the store and fleetd. */
-export async function checkHost(probe: HostProbe): Promise<readonly HostCheck[]> {
+export async function checkHost(probe: HostProbe): Promise<readonly HostCheckResult[]> {
   const local = [checkSystemd, checkCgroups, checkClock, checkNames, checkSelinux, checkDisk]
   return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
 
-async function checkSystemd({ run }: HostProbe): Promise<HostCheck> {
+async function checkSystemd({ run }: HostProbe): Promise<HostCheckResult> {
   const state = (await run('systemctl', 'is-system-running'))?.trim()
   if (state === 'running') return good('systemd', 'systemd runs, and no unit has failed')
   if (state === 'degraded') {
@@ -29,14 +29,14 @@ async function checkSystemd({ run }: HostProbe): Promise<HostCheck> {
   return { about: 'systemd', state: 'error', message: `systemd does not run here (${state || 'no answer'})`, hint }
 }
 
-async function checkCgroups({ read }: HostProbe): Promise<HostCheck> {
+async function checkCgroups({ read }: HostProbe): Promise<HostCheckResult> {
   if ((await read('/sys/fs/cgroup/cgroup.controllers')) !== undefined) return good('cgroups', 'one cgroup hierarchy')
   const message = 'this machine has the old cgroup hierarchies, which newer releases of systemd and podman refuse'
   const hint = 'add systemd.unified_cgroup_hierarchy=1 to the kernel command line'
   return { about: 'cgroups', state: 'warning', message, hint }
 }
 
-async function checkClock({ run }: HostProbe): Promise<HostCheck> {
+async function checkClock({ run }: HostProbe): Promise<HostCheckResult> {
   const answer = (await run('timedatectl', 'show', '--property=NTPSynchronized', '--value'))?.trim()
   if (answer === 'yes') return good('clock', 'the clock is synchronized')
   const message =
@@ -45,9 +45,9 @@ async function checkClock({ run }: HostProbe): Promise<HostCheck> {
   return { about: 'clock', state: 'warning', message, hint }
 }
 
-async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheck[]> {
+async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheckResult[]> {
   const [local, own] = await Promise.all([addressesOf('localhost'), addressesOf(hostName)])
-  const parts: HostCheck[] = []
+  const parts: HostCheckResult[] = []
   if (!local.some((address) => address.startsWith('127.') || address === '::1')) {
     const hint = 'add this line to /etc/hosts: 127.0.0.1 localhost'
     parts.push({ about: 'names', state: 'error', message: 'the name localhost does not lead to this machine', hint })
@@ -60,7 +60,7 @@ async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonl
   return parts.length > 0 ? parts : [good('names', `localhost and ${hostName} have addresses`)]
 }
 
-async function checkSelinux({ read }: HostProbe): Promise<HostCheck> {
+async function checkSelinux({ read }: HostProbe): Promise<HostCheckResult> {
   if ((await read('/sys/fs/selinux/enforce'))?.trim() !== '1') return good('selinux', 'SELinux refuses nothing')
   const message = 'SELinux is enforcing: it may keep systemd from unit files in /run/fleet/units'
   return { about: 'selinux', state: 'warning', message, hint: 'look for refusals: ausearch -m avc -ts recent' }
@@ -70,12 +70,12 @@ const mebibyte = 2 ** 20
 /** The store refuses writes when less disk space than this is free. */
 const freeMin = 256 * mebibyte
 
-async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheck[]> {
+async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<readonly HostCheckResult[]> {
   // Check the store's directory separately, because it is often on its own file system.
   const store = parseConfig((await read(defaultConfigFile)) ?? '')('store_dir') || '/var/lib/kvd'
   const paths = ['/var/lib', store, '/run']
   const places = await Promise.all(paths.map(async (path) => ({ path, free: await freeBytes(path) })))
-  const full = places.flatMap(({ path, free }): readonly HostCheck[] => {
+  const full = places.flatMap(({ path, free }): readonly HostCheckResult[] => {
     if (free === undefined || free >= (path === '/run' ? 16 * mebibyte : freeMin)) return []
     const message = `${path} has only ${Math.floor(free / mebibyte)} MiB left`
     return [{ about: 'disk', state: 'error', message, hint: `make room: du -xh ${path} | sort -h | tail` }]
@@ -83,7 +83,7 @@ async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<r
   return full.length > 0 ? full : [good('disk', 'there is room in /var/lib and /run')]
 }
 
-async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheck> {
+async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {
   const machines = await askFleetd()
   if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${pluralize(machines, 'machine')}`)
   const hint = isClusterError(machines, 'fleet-api/timeout')

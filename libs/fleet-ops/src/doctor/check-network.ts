@@ -1,11 +1,11 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
-import type { HostCheck, HostProbe, ProbeTls } from './host-probe.ts'
+import type { HostCheckResult, HostProbe, ProbeTlsOptions } from './host-probe.ts'
 
 type Setting = (key: string) => string
 
-export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck[]> {
+export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheckResult[]> {
   const text = await probe.read(defaultConfigFile)
   if (text === undefined && !probe.isRoot) {
     const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
@@ -23,7 +23,7 @@ const urlsIn = (text: string): readonly string[] =>
 const hostAndPort = /([^\s",/]*):(\d+)(?=[\s",/]|$)/g
 
 /** Checks that no other program listens on a port that fleetd needs. */
-async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
+async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
   const wanted = ['listen', 'store_listen', 'peer_address', 'join_listen'].flatMap((key) =>
     Array.from(setting(key).matchAll(hostAndPort), ([, host = '', port = '']) => ({ key, host, port })),
   )
@@ -36,7 +36,7 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
     ([, , , , pid]) => pid !== fleetd.trim(),
   )
   const isEverywhere = (host = ''): boolean => ['', '*', '0.0.0.0', '[::]'].includes(host)
-  const taken = wanted.flatMap(({ key, host, port }): readonly HostCheck[] => {
+  const taken = wanted.flatMap(({ key, host, port }): readonly HostCheckResult[] => {
     const [, , , name, pid] =
       others.find(([, at, its]) => its === port && (at === host || isEverywhere(at) || isEverywhere(host))) ?? []
     if (pid === undefined) return []
@@ -47,7 +47,7 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
   return taken.length > 0 ? taken : [{ about: 'ports', state: 'good', message }]
 }
 
-async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheck[]> {
+async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
   if (setting('store_dir') === '') {
     const tls = await readTls(probe, setting, 'etcd')
     const urls = urlsIn(setting('etcd_servers') || 'http://127.0.0.1:2379')
@@ -65,9 +65,13 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
 }
 
 /** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */
-async function readTls({ read, trustFilesIn }: HostProbe, setting: Setting, side: 'etcd' | 'api'): Promise<ProbeTls> {
+async function readTls(
+  { read, trustFilesIn }: HostProbe,
+  setting: Setting,
+  side: 'etcd' | 'api',
+): Promise<ProbeTlsOptions> {
   const joined = setting('trust_dir') === '' ? undefined : trustFilesIn(setting('trust_dir'))
-  const tls: ProbeTls = {}
+  const tls: ProbeTlsOptions = {}
   for (const name of ['ca', 'cert', 'key'] as const) {
     const text = await read(setting(`${side}_${name}file`) || (joined?.[`${name}File`] ?? ''))
     if (text !== undefined) tls[name] = text
@@ -78,12 +82,17 @@ async function readTls({ read, trustFilesIn }: HostProbe, setting: Setting, side
 /** Tolerated skew. The `Date` header has whole seconds, and a response may take three seconds. */
 const skewMsMax = 5000
 
-async function dial({ ask }: HostProbe, url: string, path: string, tls: ProbeTls): Promise<readonly HostCheck[]> {
+async function dial(
+  { ask }: HostProbe,
+  url: string,
+  path: string,
+  tls: ProbeTlsOptions,
+): Promise<readonly HostCheckResult[]> {
   const answer = await ask(`${url}${path}`, tls)
   if (answer instanceof Error) return [explainSilence(url, answer)]
   const { status, aheadMs } = answer
   const hint = 'look into the log of that machine: journalctl -u fleetd -u kvd -u etcd'
-  const health: HostCheck =
+  const health: HostCheckResult =
     status === 200
       ? { about: 'store', state: 'good', message: `${url} answers` }
       : { about: 'store', state: 'error', message: `${url} is not healthy (HTTP ${status})`, hint }
@@ -93,10 +102,15 @@ async function dial({ ask }: HostProbe, url: string, path: string, tls: ProbeTls
   return [health, { about: 'clock', state: 'warning', message, hint: 'on both machines: timedatectl set-ntp true' }]
 }
 
-function explainSilence(url: string, error: Error): HostCheck {
+function explainSilence(url: string, error: Error): HostCheckResult {
   const { host, hostname, port } = new URL(url)
   const message = error.message.includes(host) ? error.message : `${url} does not answer: ${error.message}`
-  const fault = (about: HostCheck['about'], hint: string): HostCheck => ({ about, state: 'error', message, hint })
+  const fault = (about: HostCheckResult['about'], hint: string): HostCheckResult => ({
+    about,
+    state: 'error',
+    message,
+    hint,
+  })
   switch (isClusterError(error) ? error.code : '') {
     case 'http/connect-timeout':
     case 'http/unreachable':

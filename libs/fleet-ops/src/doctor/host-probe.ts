@@ -1,7 +1,7 @@
 /** The port through which the host checks inspect a machine, and the results that they return. */
 
 /** The result of one check. The keys are part of the JSON output of `fleetctl doctor`. */
-export type HostCheck = {
+export type HostCheckResult = {
   readonly about:
     | 'systemd'
     | 'cgroups'
@@ -20,7 +20,7 @@ export type HostCheck = {
 }
 
 /** PEM texts for a TLS client. */
-export type ProbeTls = { ca?: string; cert?: string; key?: string }
+export type ProbeTlsOptions = { ca?: string; cert?: string; key?: string }
 
 /** Read-only access to a machine. `undefined` means that the file or program is missing, or not accessible. */
 export type HostProbe = {
@@ -34,7 +34,10 @@ export type HostProbe = {
   /** Free space on the file system that holds the path. */
   readonly freeBytes: (path: string) => Promise<number | undefined>
   /** Sends a GET. Returns the HTTP status and how far the server's clock is ahead, or the error. */
-  readonly ask: (url: string, tls: ProbeTls) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
+  readonly ask: (
+    url: string,
+    tls: ProbeTlsOptions,
+  ) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
   /** Peer URLs of the store's members, from the local fleetd. */
   readonly peerUrls: () => Promise<readonly string[] | undefined>
   /** The number of machines that the local fleetd lists, or the error of that request. */

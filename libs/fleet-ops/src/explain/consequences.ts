@@ -5,34 +5,34 @@
 import {
   type ClusterChange,
   type DryRun,
-  drainMachines,
   explain,
-  type LossOutcome,
-  loseMachines,
+  type MachineLossOutcome,
+  machineDrainChanges,
+  machineLossChanges,
   type Planner,
-  plannerAfter,
+  plannerAfterChanges,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { createSourceLookup, type UnitSource } from '../files/unit-source.ts'
-import { groupReasons, machineReasonsOf, type ReasonGroup } from './machine-reasons.ts'
+import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
+import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from './machine-reasons.ts'
 
 /** A unit that no machine could run, with the reasons. */
 export type UnplacedUnit = {
   readonly unit: string
   /** Reasons that concern no single machine, one line each: a missing `MachineOf=` peer, or a cycle. */
   readonly lines: readonly string[]
-  readonly reasons: readonly ReasonGroup[]
+  readonly reasons: readonly PlacementReasonGroup[]
 }
 
 /** The number of machines and scheduled units, before or after a change. */
-export type LoadSummary = {
+export type ClusterLoadSummary = {
   readonly machines: number
   readonly units: number
   /** The machine with the most units; absent if there is no machine. */
   readonly busiest?: { readonly machine: string; readonly units: number } | undefined
 }
 
-export type Consequences = {
+export type PlacementImpact = {
   readonly moves: DryRun['moves']
   /** Moving units that have exited by themselves. They are not run again on their new machine. */
   readonly ended: readonly string[]
@@ -46,15 +46,15 @@ export type Consequences = {
   readonly globals: readonly { readonly unit: string; readonly machines: readonly string[] }[]
   /** Machines whose number of units changes, by ID. `null`: the machine is not in the cluster at that time. */
   readonly loads: readonly { readonly machine: string; readonly before: number | null; readonly after: number | null }[]
-  readonly before: LoadSummary
-  readonly after: LoadSummary
+  readonly before: ClusterLoadSummary
+  readonly after: ClusterLoadSummary
 }
 
 /** Explain at most this many units, because each explanation checks every machine. The rest are only named. */
 const explainedMax = 200
 
 /** Hypothetical changes to a cluster. `planWhatIf` builds them from a `what-if` request. */
-export type Scenario = {
+export type WhatIfScenario = {
   readonly changes: readonly ClusterChange[]
   /** Machines that are drained rather than lost: global units and units that fit nowhere else stay on them. */
   readonly drained?: readonly string[] | undefined
@@ -68,14 +68,14 @@ export type Scenario = {
  * @param planner a planner for `snapshot.state`
  * @param given the planner's result for these changes, if the caller has it already
  */
-export function consequencesOf(
+export function predictPlacementImpact(
   planner: Planner,
-  { changes, drained = [], sources = new Map() }: Scenario,
+  { changes, drained = [], sources = new Map() }: WhatIfScenario,
   snapshot: ClusterSnapshot,
   given?: DryRun,
-): Consequences {
+): PlacementImpact {
   const draining = drainingBeside(changes, snapshot)
-  const attempt = given ?? planner.attempt([...drainMachines(draining), ...changes])
+  const attempt = given ?? planner.attempt([...machineDrainChanges(draining), ...changes])
   const loads = loadsWithDrained(planner, attempt, [...drained, ...draining])
   const unplaced = attempt.newlyUnplaced.filter((unit) => !draining.includes(planner.placeOf(unit) ?? ''))
   const gone = new Set(attempt.noLongerUnplaced)
@@ -83,7 +83,7 @@ export function consequencesOf(
     change.kind === 'put-unit' && change.unit.requirements.global ? [change.unit.name] : [],
   )
   const isAfterAsked = unplaced.length > 0 || globals.length > 0
-  const after = isAfterAsked ? plannerAfter(planner, changes) : planner
+  const after = isAfterAsked ? plannerAfterChanges(planner, changes) : planner
   const ended = new Set(snapshot.states.flatMap(({ name, report }) => (report?.hasEnded === true ? [name] : [])))
   return {
     moves: attempt.moves,
@@ -128,15 +128,19 @@ function explained(
   snapshot: ClusterSnapshot,
   given: ReadonlyMap<string, UnitSource>,
 ): readonly UnplacedUnit[] {
-  const sources = createSourceLookup(snapshot, given)
+  const sources = createUnitSourceLookup(snapshot, given)
   return units.map((unit, index) => {
     if (index >= explainedMax) return { unit, lines: [], reasons: [] }
     const explanation = explain(after, unit)
-    return { unit, lines: explanation.summary.slice(1), reasons: groupReasons(machineReasonsOf(explanation, sources)) }
+    return {
+      unit,
+      lines: explanation.summary.slice(1),
+      reasons: groupPlacementReasons(listPlacementReasons(explanation, sources)),
+    }
   })
 }
 
-function summaries(planner: Planner, changed: DryRun['loads']): Pick<Consequences, 'before' | 'after'> {
+function summaries(planner: Planner, changed: DryRun['loads']): Pick<PlacementImpact, 'before' | 'after'> {
   const before = new Map(planner.machines().map(({ id }) => [id, planner.loadOf(id) ?? 0]))
   const after = new Map(before)
   for (const { machine, after: load } of changed) {
@@ -146,9 +150,9 @@ function summaries(planner: Planner, changed: DryRun['loads']): Pick<Consequence
   return { before: summaryOf(before), after: summaryOf(after) }
 }
 
-function summaryOf(loads: ReadonlyMap<string, number>): LoadSummary {
+function summaryOf(loads: ReadonlyMap<string, number>): ClusterLoadSummary {
   let units = 0
-  let busiest: LoadSummary['busiest']
+  let busiest: ClusterLoadSummary['busiest']
   for (const [machine, load] of loads) {
     units += load
     if (busiest === undefined || load > busiest.units) busiest = { machine, units: load }
@@ -156,9 +160,9 @@ function summaryOf(loads: ReadonlyMap<string, number>): LoadSummary {
   return { machines: loads.size, units, busiest }
 }
 
-/** Predicts how units would be rescheduled if one group of machines, as simulated by `whatIfLost`, were lost. */
-export const consequencesOfLoss = (
+/** Predicts how units would be rescheduled if one group of machines, as simulated by `simulateMachineLosses`, were lost. */
+export const predictMachineLossImpact = (
   planner: Planner,
-  { machines, outcome }: LossOutcome,
+  { machines, outcome }: MachineLossOutcome,
   snapshot: ClusterSnapshot,
-): Consequences => consequencesOf(planner, { changes: loseMachines(machines) }, snapshot, outcome)
+): PlacementImpact => predictPlacementImpact(planner, { changes: machineLossChanges(machines) }, snapshot, outcome)

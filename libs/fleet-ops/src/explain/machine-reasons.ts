@@ -1,25 +1,28 @@
 /** Groups machines by the reason why they can or cannot run a unit, so that a thousand machines fit in a few lines. */
 
-import type { MachineVerdict } from '@cluster/fleet-api/browser'
+import type { MachinePlacementVerdict } from '@cluster/fleet-api/browser'
 import { type Explanation, verdictText } from '@cluster/scheduler'
-import { createLineLookup, type FileLine, type SourceLookup } from '../files/unit-source.ts'
+import { createVerdictLineLookup, type FileLine, type UnitSourceLookup } from '../files/unit-source.ts'
 
 /** Why the scheduler would or would not place a unit on one machine. */
-export type MachineReason = Omit<MachineVerdict, 'verdict'> & {
+export type MachinePlacementReason = Omit<MachinePlacementVerdict, 'verdict'> & {
   /** The unit file line, such as `Conflicts=…`, that decided for this machine; absent if no line did. */
   readonly line?: FileLine | undefined
 }
 
 /** Machines with the same verdict: the same rule and the same unit file line. */
-export type ReasonGroup = {
+export type PlacementReasonGroup = {
   readonly fits: boolean
   readonly rule: string
-  readonly reasons: Group<MachineReason>
+  readonly reasons: Group<MachinePlacementReason>
 }
 
 /** Lists for each machine why it can or cannot run the unit, with the unit file line that is responsible. */
-export function machineReasonsOf({ unit, machines }: Explanation, sources: SourceLookup): readonly MachineReason[] {
-  const lineOf = createLineLookup(sources)
+export function listPlacementReasons(
+  { unit, machines }: Explanation,
+  sources: UnitSourceLookup,
+): readonly MachinePlacementReason[] {
+  const lineOf = createVerdictLineLookup(sources)
   return machines.map(({ machine, verdict }) => ({
     machineId: machine,
     fits: verdict.kind === 'fits',
@@ -38,7 +41,7 @@ const wordingsMax = 3
  * Groups machines with the same reason: those that can run the unit first, then larger groups. Machines keep their
  * order.
  */
-export function groupReasons(reasons: readonly MachineReason[]): readonly ReasonGroup[] {
+export function groupPlacementReasons(reasons: readonly MachinePlacementReason[]): readonly PlacementReasonGroup[] {
   const byRule = groupBy(reasons, ({ fits, rule, line, text }) => `${fits} ${rule} ${line?.text ?? text}`)
   return byRule
     .flatMap((group) => {

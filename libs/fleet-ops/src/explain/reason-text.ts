@@ -1,9 +1,9 @@
 /** Formats the reasons that agents report for failed or waiting units. */
 
-import type { FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
-import { fileLineText, type UnitSource } from '../files/unit-source.ts'
+import type { FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
+import { formatFileLine, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
-import { unitReasonOf } from '../wait/unit-status.ts'
+import { deriveUnitFailureReason } from '../wait/unit-status.ts'
 import { groupBy } from './machine-reasons.ts'
 
 type ReasonStyle = {
@@ -18,19 +18,23 @@ type ReasonStyle = {
  *
  * @param what the start of each heading: `web.service failed`
  */
-export function reasonLines(what: string, states: readonly FleetUnitState[], style: ReasonStyle): readonly string[] {
-  const reported = states.map((state) => ({ machineId: state.machineId, reason: unitReasonOf(state) }))
+export function renderFailureReasons(
+  what: string,
+  states: readonly FleetUnitState[],
+  style: ReasonStyle,
+): readonly string[] {
+  const reported = states.map((state) => ({ machineId: state.machineId, reason: deriveUnitFailureReason(state) }))
   const groups = groupBy(reported, ({ reason }) => JSON.stringify([reason.text, reason.line, reason.hint]))
   return groups.flatMap(([{ machineId, reason }, ...others]) => {
     const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'more machine')}`
-    const details = reasonDetails(reason, style.source).map((line) => `  ${line}`)
+    const details = renderFailureDetails(reason, style.source).map((line) => `  ${line}`)
     return [`${what} on ${style.cell(machineId)}${more}: ${reason.text}`, ...details]
   })
 }
 
 /** Formats the details of a reason: the unit file's line, the remedy and the last log lines. */
-export function reasonDetails(
-  { text, line, hint, log = [] }: UnitReason,
+export function renderFailureDetails(
+  { text, line, hint, log = [] }: UnitFailureReason,
   source: UnitSource | undefined,
 ): readonly string[] {
   return [
@@ -48,5 +52,5 @@ function locateLine(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line
   const here = source.text.split('\n').findIndex((each) => each.trim().replace(/\s*=\s*/, '=') === text)
-  return fileLineText({ file: source.file, line: here === -1 ? Number(number) : here + 1, text })
+  return formatFileLine({ file: source.file, line: here === -1 ? Number(number) : here + 1, text })
 }

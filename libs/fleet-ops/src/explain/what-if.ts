@@ -4,27 +4,27 @@ import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type ClusterChange,
-  drainMachines,
-  loseMachines,
+  enumerateLossScenarios,
+  type LossScenarioSelector,
   type Machine,
-  type MachineSets,
-  machineSets,
+  machineDrainChanges,
+  machineLossChanges,
   type Planner,
 } from '@cluster/scheduler'
 import { match } from 'ts-pattern'
 import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
-import { sourceOf, type UnitSource } from '../files/unit-source.ts'
+import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { planSubmission, type SubmissionError, type SubmissionNotice } from '../units/submission.ts'
 import { submissionErrorLines } from '../units/submission-text.ts'
-import type { Scenario } from './consequences.ts'
+import type { WhatIfScenario } from './consequences.ts'
 
 export type WhatIfQuestion =
   /** `machines` holds full IDs. */
   | { readonly kind: 'drain' | 'lose'; readonly machines: readonly string[] }
   /** Simulates the loss of each set of machines separately. */
-  | { readonly kind: 'lose-sets'; readonly which: MachineSets }
+  | { readonly kind: 'lose-sets'; readonly which: LossScenarioSelector }
   | { readonly kind: 'add-machine'; readonly count: number; readonly metadata: Machine['metadata'] }
   | { readonly kind: 'remove'; readonly units: readonly string[] }
   /** `files` holds the texts of the units. */
@@ -33,8 +33,8 @@ export type WhatIfQuestion =
 /** Either one scenario, or many sets of machines whose loss is simulated one set at a time. */
 export type WhatIfPlan =
   /** `notices` holds warnings about the unit files. */
-  | (Scenario & { readonly kind: 'changes'; readonly notices: readonly SubmissionNotice[] })
-  | { readonly kind: 'sets'; readonly sets: ReturnType<typeof machineSets> }
+  | (WhatIfScenario & { readonly kind: 'changes'; readonly notices: readonly SubmissionNotice[] })
+  | { readonly kind: 'sets'; readonly sets: ReturnType<typeof enumerateLossScenarios> }
 
 /** Why a what-if question does not apply to this cluster. */
 export type WhatIfError =
@@ -57,9 +57,9 @@ export function planWhatIf(
 ): Result<WhatIfPlan, WhatIfError> {
   switch (question.kind) {
     case 'drain':
-      return ok({ ...changesOf(drainMachines(question.machines)), drained: question.machines })
+      return ok({ ...changesOf(machineDrainChanges(question.machines)), drained: question.machines })
     case 'lose':
-      return ok(changesOf(loseMachines(question.machines)))
+      return ok(changesOf(machineLossChanges(question.machines)))
     case 'lose-sets':
       return planSets(question.which, planner.machines())
     case 'add-machine': {
@@ -82,8 +82,8 @@ export function planWhatIf(
 
 const changesOf = (changes: readonly ClusterChange[]) => ({ kind: 'changes', changes, notices: [] }) as const
 
-function planSets(which: MachineSets, machines: readonly Machine[]): Result<WhatIfPlan, WhatIfError> {
-  const sets = machineSets(machines, which)
+function planSets(which: LossScenarioSelector, machines: readonly Machine[]): Result<WhatIfPlan, WhatIfError> {
+  const sets = enumerateLossScenarios(machines, which)
   const up = machines.length
   if (which.kind === 'any') {
     const { count } = which
@@ -129,7 +129,7 @@ function planUnits(
     if (step.kind === 'keep') continue
     const { unit: name, options } = step
     const argument = units.find((unit) => unit.name === name) ?? { path: name }
-    sources.set(name, sourceOf({ name, options }, argument, files))
+    sources.set(name, chooseUnitSource({ name, options }, argument, files))
     const { targetState = 'launched' } = snapshot.units.get(name) ?? {}
     put.push({ name, options, targetState })
   }

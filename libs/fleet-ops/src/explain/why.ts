@@ -3,7 +3,7 @@
  * would make the unit schedulable.
  */
 
-import type { FleetUnit, UnitExplanation } from '@cluster/fleet-api/browser'
+import type { FleetUnit, PlacementExplanation } from '@cluster/fleet-api/browser'
 import {
   createPlanner,
   type Explanation,
@@ -15,13 +15,13 @@ import {
   remedyText,
 } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import { type ClusterSnapshot, stateForOriginalFleet, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
-import { createLineLookup, createSourceLookup, type UnitSource } from '../files/unit-source.ts'
+import { type ClusterSnapshot, toLegacySchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { createUnitSourceLookup, createVerdictLineLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
-import { type MachineReason, machineReasonsOf } from './machine-reasons.ts'
+import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
 
 /** A change that makes the unit schedulable, as verified by simulation. */
-export type TestedRemedy = {
+export type VerifiedPlacementFix = {
   readonly kind: Remedy['kind']
   readonly text: string
   /** The number of other units that the change would move. */
@@ -30,14 +30,14 @@ export type TestedRemedy = {
   readonly unplaced: readonly string[]
 }
 
-export type WhyAnswer = Omit<UnitExplanation, 'machines'> & {
+export type PlacementDiagnosis = Omit<PlacementExplanation, 'machines'> & {
   /** False if the unit is only a local file, and the answer predicts its start. */
   readonly isSubmitted: boolean
-  readonly reasons: readonly MachineReason[]
+  readonly reasons: readonly MachinePlacementReason[]
   /** The text that the line numbers in `reasons` refer to. */
   readonly source: UnitSource
   /** Present only for an unschedulable unit; smallest change first. */
-  readonly remedies?: readonly TestedRemedy[] | undefined
+  readonly remedies?: readonly VerifiedPlacementFix[] | undefined
 }
 
 /**
@@ -47,15 +47,15 @@ export type WhyAnswer = Omit<UnitExplanation, 'machines'> & {
  *   here.
  */
 export function explainStoredUnit(
-  told: UnitExplanation | 'unsupported',
+  told: PlacementExplanation | 'unsupported',
   unit: FleetUnit,
   snapshot: ClusterSnapshot,
   source: UnitSource,
-): WhyAnswer {
+): PlacementDiagnosis {
   const { name } = unit
-  const sources = createSourceLookup(snapshot, new Map([[name, source]]))
+  const sources = createUnitSourceLookup(snapshot, new Map([[name, source]]))
   if (told === 'unsupported') {
-    const state = stateForOriginalFleet(snapshot)
+    const state = toLegacySchedulerState(snapshot)
     const here = explain(state, name, { policy: fleetPolicy })
     const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
     const { machineId } = unit
@@ -63,25 +63,25 @@ export function explainStoredUnit(
       ...answerOf(here),
       machineId,
       isSubmitted: true,
-      reasons: machineReasonsOf(here, sources),
+      reasons: listPlacementReasons(here, sources),
       source,
       remedies,
     }
   }
   const { machines, ...words } = told
-  const lineOf = createLineLookup(sources)
+  const lineOf = createVerdictLineLookup(sources)
   const reasons = machines.map(({ verdict, ...reason }) => ({ ...reason, line: verdict && lineOf(name, verdict) }))
   const remedies = told.situation === 'waiting' ? testedRemedies(createPlanner(snapshot.state), name) : undefined
   return { ...words, isSubmitted: true, reasons, source, remedies }
 }
 
 /** Predicts where a unit that is not in the cluster would run if it were started now. */
-export function explainIfStarted(
+export function predictUnitPlacement(
   name: string,
   options: readonly UnitOption[],
   snapshot: ClusterSnapshot,
   source: UnitSource,
-): WhyAnswer {
+): PlacementDiagnosis {
   const units = toSchedulerUnits([...snapshot.units.values(), { name, options, targetState: 'launched' }])
   const planner = createPlanner({ ...snapshot.state, units })
   const explanation = explain(planner, name)
@@ -92,13 +92,13 @@ export function explainIfStarted(
     lines: [head, ...lines.slice(1)],
     summary: [head, ...summary.slice(1)],
     isSubmitted: false,
-    reasons: machineReasonsOf(explanation, createSourceLookup(snapshot, new Map([[name, source]]))),
+    reasons: listPlacementReasons(explanation, createUnitSourceLookup(snapshot, new Map([[name, source]]))),
     source,
     remedies: testedRemedies(planner, name),
   }
 }
 
-const answerOf = ({ unit, situation, lines, summary }: Explanation): Omit<UnitExplanation, 'machines'> => ({
+const answerOf = ({ unit, situation, lines, summary }: Explanation): Omit<PlacementExplanation, 'machines'> => ({
   unit,
   situation: situation.kind,
   machineId: situation.kind === 'placed' ? situation.machine : undefined,
@@ -119,7 +119,7 @@ function ifStarted({ situation, machines }: Explanation): string {
 const triesMax = 2000
 const ofOneKindMax = 100
 
-function testedRemedies(planner: Planner, unit: string): readonly TestedRemedy[] | undefined {
+function testedRemedies(planner: Planner, unit: string): readonly VerifiedPlacementFix[] | undefined {
   if (!planner.isUnplaced(unit)) return undefined
   const counts = new Map<Remedy['kind'], number>()
   return findRemedies(planner, unit, { most: triesMax, tries: triesMax }).flatMap((remedy) => {

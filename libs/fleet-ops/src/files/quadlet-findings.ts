@@ -3,13 +3,13 @@
 import { type QuadletProblem, translateQuadlet } from '@cluster/quadlet'
 import { decodeBytes, type LintFile, type LintFinding, parseUnitFile } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
-import { quadletFilesIn } from './quadlet-units.ts'
+import { readQuadletFolder } from './quadlet-units.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
 
 /** Whether the file is a Quadlet file, or a drop-in of one. */
 export const isQuadletFile = ({ path }: LintFile): boolean => quadletSuffix.test(path.replace(/\.d\/[^/]*$/, ''))
 
-export async function quadletFindings(
+export async function lintQuadletFiles(
   asked: readonly LintFile[],
   files: UnitFileReader,
 ): Promise<readonly LintFinding[]> {
@@ -17,7 +17,10 @@ export async function quadletFindings(
   const texts = new Map(asked.map(({ path, text }) => [path, typeof text === 'string' ? text : decodeBytes(text)]))
   const findings: LintFinding[] = []
   for (const folder of new Set([...texts.keys()].map(folderOf))) {
-    const beside = (await quadletFilesIn(files, folder)).map(({ path, text }) => ({ path: `${folder}${path}`, text }))
+    const beside = (await readQuadletFolder(files, folder)).map(({ path, text }) => ({
+      path: `${folder}${path}`,
+      text,
+    }))
     const own = [...texts].filter(([path]) => folderOf(path) === folder).map(([path, text]) => ({ path, text }))
     const { problems } = translateQuadlet([...own, ...beside.filter(({ path }) => !texts.has(path))])
     for (const problem of problems) {

@@ -3,19 +3,19 @@
 import {
   buildClusterUnits,
   type ClusterUnits,
-  folderOfUnit,
   type LocalFile,
   type QuadletFile,
+  type QuadletFileSet,
   type QuadletProblem,
-  type QuadletSet,
   type QuadletUnit,
-  type TranslatedSet,
+  sourceDirectoryOfUnit,
+  type TranslatedQuadletSet,
   translateQuadletSet,
-  unitsOfFolder,
+  unitsFromSourceDirectory,
 } from '@cluster/quadlet'
 import { hasFleetUnitType } from '@cluster/unit-file'
 import { isQuadletArgument, quadletSuffix } from './quadlet-types.ts'
-import { memoryFiles, type UnitFileReader } from './read-unit-files.ts'
+import { createMemoryFileReader, type UnitFileReader } from './read-unit-files.ts'
 import { isTemplate } from './unit-argument.ts'
 
 export type QuadletArguments = {
@@ -31,7 +31,7 @@ export type QuadletArguments = {
  * `submit` and `start` need the named units with their dependencies; `act` (stop, status, …) needs only the named
  * units.
  */
-export type QuadletUse = 'submit' | 'start' | 'act'
+export type QuadletCommandKind = 'submit' | 'start' | 'act'
 
 /**
  * Size limit of the files, such as environment files, that are submitted with a folder's units. The store would refuse
@@ -40,10 +40,10 @@ export type QuadletUse = 'submit' | 'start' | 'act'
 const besideBytesMax = 512 * 1024
 
 /** Replaces each Quadlet file or folder among the arguments by the units that it generates. */
-export async function unitsForQuadlet(
+export async function expandQuadletArguments(
   args: readonly string[],
   files: UnitFileReader,
-  use: QuadletUse,
+  use: QuadletCommandKind,
   cluster: ClusterUnits,
 ): Promise<QuadletArguments> {
   const texts = new Map<string, string>()
@@ -52,7 +52,7 @@ export async function unitsForQuadlet(
   for (const arg of args) {
     // Prefer the stored units that were generated from this folder: its local files may have been deleted or broken
     // since.
-    const known = use === 'act' && arg.endsWith('/') ? unitsOfFolder(cluster, folderName(arg) ?? '') : []
+    const known = use === 'act' && arg.endsWith('/') ? unitsFromSourceDirectory(cluster, folderName(arg) ?? '') : []
     if (known.length > 0) {
       expanded.push(...known.filter((name) => !isTemplate(name)))
       continue
@@ -83,7 +83,7 @@ export async function unitsForQuadlet(
       isAsked(path) && (use === 'submit' || instance !== undefined || !isTemplate(name))
     expanded.push(...units.filter(isMeant).map(({ name }) => `${folder}${nameOf(name, instance)}`))
   }
-  const generated = memoryFiles(texts)
+  const generated = createMemoryFileReader(texts)
   const readerOf = (path: string): UnitFileReader => (texts.has(path) ? generated : files)
   // A generated text already includes the Quadlet file's drop-ins.
   const dropIns = (path: string) => readerOf(path).dropIns(path)
@@ -94,11 +94,15 @@ export async function unitsForQuadlet(
  * If a file's folder is in the cluster already, translates the whole folder, so that the units are identical and none
  * is rescheduled.
  */
-function asPartOfFolder(draft: TranslatedSet, named: string | undefined, cluster: ClusterUnits): TranslatedSet {
+function asPartOfFolder(
+  draft: TranslatedQuadletSet,
+  named: string | undefined,
+  cluster: ClusterUnits,
+): TranslatedQuadletSet {
   const { only, files } = draft.set
   // The current folder has no name in the argument, so look up which stored folder these units belong to.
-  const name = named ?? draft.services.flatMap((service) => folderOfUnit(cluster, service.name) ?? [])[0]
-  const units = name === undefined ? [] : unitsOfFolder(cluster, name)
+  const name = named ?? draft.services.flatMap((service) => sourceDirectoryOfUnit(cluster, service.name) ?? [])[0]
+  const units = name === undefined ? [] : unitsFromSourceDirectory(cluster, name)
   if (only === undefined || name === undefined || units.length === 0 || draft.services.length === 0) return draft
   const whole = translateQuadletSet({ name, files })
   const isHere = (unit: string): boolean =>
@@ -107,7 +111,7 @@ function asPartOfFolder(draft: TranslatedSet, named: string | undefined, cluster
 }
 
 /** Whether a container belongs to the pod that the argument names. */
-function isInPod({ set, services }: TranslatedSet, container: string): boolean {
+function isInPod({ set, services }: TranslatedQuadletSet, container: string): boolean {
   const pod = services.find(({ path }) => path === set.only)?.name ?? ''
   return services.some(({ path, needs }) => path === container && needs.includes(pod))
 }
@@ -123,7 +127,7 @@ const isFolder = { kind: 'folder' } as const
 const nameOf = (unit: string, instance: string | undefined): string =>
   instance === undefined ? unit : unit.replace('@.', `@${instance}.`)
 
-type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedSet; readonly instance?: string }
+type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedQuadletSet; readonly instance?: string }
 
 /**
  * Reads a Quadlet file or folder and makes a first translation into units; `undefined` for a folder without Quadlet
@@ -132,7 +136,7 @@ type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedSet; rea
 async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuadlet | undefined> {
   const folder = arg.slice(0, arg.lastIndexOf('/') + 1)
   const name = arg.slice(folder.length)
-  const found = await quadletFilesIn(files, folder)
+  const found = await readQuadletFolder(files, folder)
   if (name === '') {
     if (!found.some(({ path }) => quadletSuffix.test(path))) return undefined
     const own = folderName(folder)
@@ -153,7 +157,7 @@ async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuad
 
 function refused(folder: string, path: string, message: string, remedy: string): ReadQuadlet {
   const problem = { severity: 'error', kind: 'missing-file', path, line: 1, message, remedy } as const
-  const set: QuadletSet = { name: '', files: [] }
+  const set: QuadletFileSet = { name: '', files: [] }
   return { folder, draft: { set, services: [], problems: [problem], beside: [] } }
 }
 
@@ -163,7 +167,7 @@ const nameOnMachines = (name: string): string => name.replaceAll(/[^\w.-]+/g, '-
  * Reads the Quadlet files, drop-ins and unit files of a folder. `folder` ends in a slash, or is empty for the current
  * one.
  */
-export async function quadletFilesIn(files: UnitFileReader, folder: string): Promise<readonly QuadletFile[]> {
+export async function readQuadletFolder(files: UnitFileReader, folder: string): Promise<readonly QuadletFile[]> {
   const paths = [...(await files.glob(`${folder}*`)), ...(await files.glob(`${folder}*.d/*.conf`))]
   const wanted = paths.filter((path) => quadletSuffix.test(path) || hasFleetUnitType(path) || path.endsWith('.conf'))
   const read = await Promise.all(
@@ -182,7 +186,7 @@ export async function quadletFilesIn(files: UnitFileReader, folder: string): Pro
 async function readBeside(
   files: UnitFileReader,
   folder: string,
-  { beside }: TranslatedSet,
+  { beside }: TranslatedQuadletSet,
 ): Promise<ReadonlyMap<string, LocalFile>> {
   const found = new Map<string, LocalFile>()
   let bytes = 0

@@ -3,17 +3,17 @@
 import { hasFleetUnitType } from '@cluster/unit-file'
 import {
   candidatePaths,
+  type FileReadResult,
   type FoundDropIn,
-  type FoundFile,
-  isPattern,
+  isGlobPattern,
   type UnitArgument,
   type UnitFiles,
-  withTemplatePath,
+  unitAndTemplatePaths,
 } from './unit-argument.ts'
 
-/** The port to local unit files. fleetctl implements it with the file system; see also {@link memoryFiles}. */
+/** The port to local unit files. fleetctl implements it with the file system; see also {@link createMemoryFileReader}. */
 export type UnitFileReader = {
-  readonly read: (path: string) => Promise<FoundFile>
+  readonly read: (path: string) => Promise<FileReadResult>
   /** The drop-ins next to a unit file, in the order in which systemd applies them. The unit file need not exist. */
   readonly dropIns: (path: string) => Promise<readonly FoundDropIn[]>
   readonly exists: (path: string) => Promise<boolean>
@@ -23,7 +23,7 @@ export type UnitFileReader = {
 }
 
 /** A reader of unit texts by path. It has no folders or drop-ins, and no pattern matches. */
-export const memoryFiles = (texts: ReadonlyMap<string, string>): UnitFileReader => ({
+export const createMemoryFileReader = (texts: ReadonlyMap<string, string>): UnitFileReader => ({
   read: async (path) => {
     const text = texts.get(path)
     return text === undefined ? { kind: 'absent' } : { kind: 'text', text }
@@ -37,7 +37,7 @@ export const memoryFiles = (texts: ReadonlyMap<string, string>): UnitFileReader 
 /** Reads every file that `planSubmission` may need: the unit files, their templates and their drop-ins. */
 export async function readUnitFiles(files: UnitFileReader, units: readonly UnitArgument[]): Promise<UnitFiles> {
   const places = units.flatMap(candidatePaths)
-  const paths = units.flatMap((unit) => candidatePaths(unit).flatMap((path) => withTemplatePath(path, unit.name)))
+  const paths = units.flatMap((unit) => candidatePaths(unit).flatMap((path) => unitAndTemplatePaths(path, unit.name)))
   const readAll = async <Read>(from: readonly string[], read: (path: string) => Promise<Read>) =>
     new Map(await Promise.all([...new Set(from)].map(async (path) => [path, await read(path)] as const)))
   const [texts, dropIns] = await Promise.all([readAll(paths, files.read), readAll(places, files.dropIns)])
@@ -51,7 +51,7 @@ export async function readUnitFiles(files: UnitFileReader, units: readonly UnitA
 export async function expandPatterns(args: readonly string[], files: UnitFileReader): Promise<readonly string[]> {
   const expanded = await Promise.all(
     args.map(async (arg) => {
-      if (!isPattern(arg) || (await files.exists(arg))) return [arg]
+      if (!isGlobPattern(arg) || (await files.exists(arg))) return [arg]
       const matches = (await files.glob(arg)).filter(hasFleetUnitType)
       return matches.length === 0 ? [arg] : [...matches].sort()
     }),

@@ -1,5 +1,5 @@
 /** Parses unit arguments, and describes the local files that they refer to. */
-import { defaultFleetSuffix, parseFleetName } from '@cluster/unit-file'
+import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file'
 
 export type UnitArgument = {
   /** The argument with its type suffix: the path of the unit file, if there is one. */
@@ -13,7 +13,7 @@ export type UnitArgument = {
 }
 
 /** The result of reading a path. */
-export type FoundFile =
+export type FileReadResult =
   | { readonly kind: 'absent' }
   | { readonly kind: 'text'; readonly text: string }
   /** The path exists, but cannot be read as a unit file. */
@@ -21,7 +21,7 @@ export type FoundFile =
 
 export type FoundDropIn = {
   readonly path: string
-  readonly file: FoundFile
+  readonly file: FileReadResult
   /** True for `NAME.d/`; false if the drop-in is shared through a template, a name prefix or the unit type. */
   readonly isOwn: boolean
 }
@@ -29,7 +29,7 @@ export type FoundDropIn = {
 /** The local files of a command's unit arguments. */
 export type UnitFiles = {
   /** Unit files and the templates next to them, by path. */
-  readonly files: ReadonlyMap<string, FoundFile>
+  readonly files: ReadonlyMap<string, FileReadResult>
   /** Drop-ins, by the path of the unit file, which need not exist. */
   readonly dropIns: ReadonlyMap<string, readonly FoundDropIn[]>
 }
@@ -41,14 +41,14 @@ export const candidatePaths = ({ path, otherPaths }: UnitArgument): readonly str
 export const siblingPath = (path: string, file: string): string => path.slice(0, path.lastIndexOf('/') + 1) + file
 
 /** The template name of an instance: `web@1.service` → `web@.service`. `undefined` for other units. */
-export function templateOf(name: string): string | undefined {
+export function templateNameOfInstance(name: string): string | undefined {
   const parts = parseFleetName(name)
   return parts?.isInstance === true ? parts.template : undefined
 }
 
 /** The path of a unit's file and, for an instance, that of the template in the same folder. */
-export function withTemplatePath(path: string, name: string): readonly string[] {
-  const template = templateOf(name)
+export function unitAndTemplatePaths(path: string, name: string): readonly string[] {
+  const template = templateNameOfInstance(name)
   return template === undefined ? [path] : [path, siblingPath(path, template)]
 }
 
@@ -63,7 +63,7 @@ const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 export function parseUnitArguments(args: readonly string[]): readonly UnitArgument[] {
   const byName = new Map<string, UnitArgument>()
   for (const arg of args) {
-    const path = defaultFleetSuffix(arg)
+    const path = withDefaultServiceSuffix(arg)
     const name = baseName(path)
     const before = byName.get(name)
     if (before === undefined) byName.set(name, { path, name, typed: baseName(arg), otherPaths: [] })
@@ -73,4 +73,4 @@ export function parseUnitArguments(args: readonly string[]): readonly UnitArgume
 }
 
 /** Whether the text has glob characters. Unit names never do. */
-export const isPattern = (text: string): boolean => /[*?[{]/.test(text)
+export const isGlobPattern = (text: string): boolean => /[*?[{]/.test(text)

@@ -3,10 +3,10 @@
  * stored text.
  */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { createRuleLines, type Verdict } from '@cluster/scheduler'
+import { createDecidingLineFinder, type PlacementVerdict } from '@cluster/scheduler'
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { type UnitArgument, type UnitFiles, withTemplatePath } from './unit-argument.ts'
+import { type UnitArgument, type UnitFiles, unitAndTemplatePaths } from './unit-argument.ts'
 
 /** A line of a unit's text. */
 export type FileLine = {
@@ -24,36 +24,39 @@ export type UnitSource = { readonly file: string; readonly text: string }
 type Content = Pick<FleetUnit, 'name' | 'options'>
 
 /** Returns the local unit file or template if it has exactly these options, otherwise the stored text. */
-export function sourceOf(
+export function chooseUnitSource(
   { name, options }: Content,
   { path }: Pick<UnitArgument, 'path'>,
   { files }: Pick<UnitFiles, 'files'>,
 ): UnitSource {
   const hash = hashOptions(options)
-  for (const file of withTemplatePath(path, name)) {
+  for (const file of unitAndTemplatePaths(path, name)) {
     const found = files.get(file)
     if (found?.kind !== 'text') continue
     const read = readOptions(found.text)
     if (read.ok && hashOptions(read.value) === hash) return { file, text: found.text }
   }
-  return storedSource({ name, options })
+  return storedUnitSource({ name, options })
 }
 
 /** The unit's stored text, as `fleetctl cat` prints it. */
-export const storedSource = ({ name, options }: Content): UnitSource => ({ file: name, text: renderOptions(options) })
+export const storedUnitSource = ({ name, options }: Content): UnitSource => ({
+  file: name,
+  text: renderOptions(options),
+})
 
 /** Looks up a unit's text and file name; `undefined` for an unknown unit. */
-export type SourceLookup = (unit: string) => UnitSource | undefined
+export type UnitSourceLookup = (unit: string) => UnitSource | undefined
 
 /** Creates a lookup that prefers the `given` sources, and falls back to the stored texts. */
-export function createSourceLookup(
+export function createUnitSourceLookup(
   { units }: Pick<ClusterSnapshot, 'units'>,
   given: ReadonlyMap<string, UnitSource>,
-): SourceLookup {
+): UnitSourceLookup {
   const known = new Map(given)
   return (name) => {
     const unit = units.get(name)
-    const found = known.get(name) ?? (unit && storedSource(unit))
+    const found = known.get(name) ?? (unit && storedUnitSource(unit))
     if (found !== undefined) known.set(name, found)
     return found
   }
@@ -63,8 +66,10 @@ export function createSourceLookup(
  * Creates a lookup of the unit file line behind a placement decision. For a conflict, the line may be in the other
  * unit.
  */
-export function createLineLookup(sources: SourceLookup): (unit: string, verdict: Verdict) => FileLine | undefined {
-  const lineOf = createRuleLines((name) => sources(name)?.text)
+export function createVerdictLineLookup(
+  sources: UnitSourceLookup,
+): (unit: string, verdict: PlacementVerdict) => FileLine | undefined {
+  const lineOf = createDecidingLineFinder((name) => sources(name)?.text)
   return (unit, verdict) => {
     const found = lineOf(unit, verdict)
     return found && { file: sources(found.unit)?.file ?? found.unit, line: found.line, text: found.text }
@@ -72,4 +77,4 @@ export function createLineLookup(sources: SourceLookup): (unit: string, verdict:
 }
 
 /** Formats a line with its location: `units/web.service:7: Conflicts=web@*.service`. */
-export const fileLineText = ({ file, line, text }: FileLine): string => `${file}:${line}: ${text}`
+export const formatFileLine = ({ file, line, text }: FileLine): string => `${file}:${line}: ${text}`

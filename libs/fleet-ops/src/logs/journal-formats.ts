@@ -1,19 +1,19 @@
 /** Formats log lines as journalctl does. */
 import type { FleetLogLine, FleetMachine } from '@cluster/fleet-api/browser'
-import { visibleControls } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude'
 
 /** A log line with its unit's name. */
 export type UnitLogLine = FleetLogLine & { readonly unit: string }
 
 /** Escapes control characters, so that a unit cannot send escape sequences to the reader's terminal. */
-const shown = (message: string): string => message.split('\n').map(visibleControls).join('\n')
+const shown = (message: string): string => message.split('\n').map(escapeControlCharacters).join('\n')
 
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
 /** A machine whose log is printed. */
 export type LogHost = { readonly id: string; readonly host: string }
 
-export const logHostOf = (id: string, machines: readonly FleetMachine[]): LogHost => ({
+export const findLogHost = (id: string, machines: readonly FleetMachine[]): LogHost => ({
   id,
   host: machines.find((machine) => machine.id === id)?.hostName ?? id.slice(0, 8),
 })

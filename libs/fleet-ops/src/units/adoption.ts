@@ -1,6 +1,6 @@
 /** Decides which running units of a host the cluster can adopt, and compares adopted units with their local files. */
 
-import { checkUnit, problemText, readAtMostOne, type UnitOption } from '@cluster/unit-file'
+import { checkUnit, readAtMostOne, renderUnitProblem, type UnitOption } from '@cluster/unit-file'
 import type { HostUnit } from '@cluster/unit-manager'
 import { isTemplate } from '../files/unit-argument.ts'
 
@@ -51,18 +51,18 @@ function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | stri
   if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
     return 'AtMostOne=true needs a restart; take it over without that line, then add it with fleetctl start --replace'
   }
-  return checked.ok ? { own, options: checked.value.options } : problemText(checked.error)
+  return checked.ok ? { own, options: checked.value.options } : renderUnitProblem(checked.error)
 }
 
 /**
  * Describes how the host's files differ from the stored unit, as text that follows the unit name; `undefined` if they
  * are equal.
  */
-export function describeDrift({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
+export function describeUnitFileDrift({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
   if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
   const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`
   const checked = checkUnit(name, files)
-  if (!checked.ok) return `${heading}\n  ${problemText(checked.error)}`
+  if (!checked.ok) return `${heading}\n  ${renderUnitProblem(checked.error)}`
   const [here, there] = [linesOf(checked.value.options), linesOf(options)]
   const differences = [
     ...multisetDifference(here, there).map((line) => `  only here: ${line}`),

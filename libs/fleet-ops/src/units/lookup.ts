@@ -2,10 +2,16 @@
 
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isClusterError, nearestWords } from '@cluster/prelude'
-import { defaultFleetSuffix, matchGlob } from '@cluster/unit-file'
+import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { emptyOnError, type OpsContext } from '../context.ts'
-import { isPattern, isTemplate, parseUnitArguments, templateOf, type UnitArgument } from '../files/unit-argument.ts'
+import {
+  isGlobPattern,
+  isTemplate,
+  parseUnitArguments,
+  templateNameOfInstance,
+  type UnitArgument,
+} from '../files/unit-argument.ts'
 
 /** With more units than this, listing all units is cheaper than requesting each one. */
 const singleRequestsMax = 8
@@ -30,13 +36,13 @@ export async function resolveUnits(
   args: readonly string[],
   { templates = false }: { readonly templates?: boolean } = {},
 ): Promise<ResolvedUnits> {
-  const exact = parseUnitArguments(args.filter((arg) => !isPattern(arg)))
-  if (!args.some(isPattern)) return { units: exact, byPattern: new Set(), unmatched: [] }
+  const exact = parseUnitArguments(args.filter((arg) => !isGlobPattern(arg)))
+  if (!args.some(isGlobPattern)) return { units: exact, byPattern: new Set(), unmatched: [] }
   const all = (await fleet.listUnits(signal)).map(({ name }) => name).filter((name) => templates || !isTemplate(name))
   const unmatched: string[] = []
   const names = args.flatMap((arg) => {
-    if (!isPattern(arg)) return [arg]
-    const found = all.filter(unitMatcher(arg))
+    if (!isGlobPattern(arg)) return [arg]
+    const found = all.filter(compileUnitGlob(arg))
     if (found.length === 0) unmatched.push(arg)
     return found
   })
@@ -49,9 +55,9 @@ export async function resolveUnits(
  * Compiles a pattern. Like a name, it gets the default suffix: `web-?` matches `web-1.service`. A backslash does not
  * escape.
  */
-export function unitMatcher(arg: string): (name: string) => boolean {
+export function compileUnitGlob(arg: string): (name: string) => boolean {
   const pattern = arg.slice(arg.lastIndexOf('/') + 1).replaceAll('\\', '\\\\')
-  const patterns = new Set([pattern, defaultFleetSuffix(pattern)])
+  const patterns = new Set([pattern, withDefaultServiceSuffix(pattern)])
   return (name) => [...patterns].some((each) => matchGlob(each, name))
 }
 
@@ -72,7 +78,7 @@ export async function didYouMean(
   const inCluster = units.map(({ name }) => name)
   const known =
     files === undefined ? inCluster : [...inCluster, ...files].flatMap((name) => startedLike(unit.name, name))
-  const near = nearestNames(unit, [...new Set(known)])
+  const near = findSimilarUnitNames(unit, [...new Set(known)])
   return near.length === 0 ? undefined : `Did you mean ${near.slice(0, suggestedMax).join(', ')}?`
 }
 
@@ -82,7 +88,7 @@ export async function didYouMean(
  * with the instance name filled in.
  */
 function startedLike(unit: string, known: string): readonly string[] {
-  const template = templateOf(unit)
+  const template = templateNameOfInstance(unit)
   if (template === undefined) return isTemplate(known) ? [] : [known]
   return isTemplate(known) ? [known.replace('@', unit.slice(unit.indexOf('@'), unit.lastIndexOf('.')))] : []
 }
@@ -91,7 +97,7 @@ function startedLike(unit: string, known: string): readonly string[] {
  * Finds similar unit names. Compares only the part before `@` and the suffix, because a shared suffix makes all short
  * names look alike. If the suffix is mistyped (`web.servce`), whole names are tried first.
  */
-export function nearestNames(
+export function findSimilarUnitNames(
   { name, typed }: Pick<UnitArgument, 'name' | 'typed'>,
   known: readonly string[],
 ): readonly string[] {
@@ -120,7 +126,7 @@ export async function findUnits(
 }
 
 /** Reads the published states of the named units. @throws FleetApiError */
-export async function findStates(
+export async function findUnitStates(
   fleet: FleetClient,
   names: readonly string[],
   signal?: AbortSignal,

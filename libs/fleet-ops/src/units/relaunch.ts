@@ -2,7 +2,7 @@
  * Starts or restarts a unit whose target state is already `launched`. Our agents accept a one-time command (an order).
  * The original fleetd does not, so there the unit is stopped, awaited and started again (docs/rules/fleet.md trap 25).
  */
-import { isFleetApiError, orUnsupported, type UnitOrder } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, isFleetApiError, type OneTimeUnitCommand } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { StartEvent } from '../events.ts'
 import { pollUnits } from '../wait/poll-units.ts'
@@ -16,14 +16,14 @@ import type { StartingUnit } from '../wait/wait-for-start.ts'
 export async function* relaunch(
   context: OpsContext,
   unit: StartingUnit,
-  order: UnitOrder,
+  order: OneTimeUnitCommand,
   timeoutMs: number | undefined,
 ): AsyncGenerator<StartEvent, StartingUnit | undefined> {
   const { fleet, signal } = context
   const { name, statesBefore } = unit
   const takesOrders = statesBefore.every(({ report }) => report !== undefined)
   try {
-    const id = takesOrders ? await orUnsupported(fleet.order(name, order, signal)) : 'unsupported'
+    const id = takesOrders ? await catchUnsupportedRoute(fleet.order(name, order, signal)) : 'unsupported'
     if (id !== 'unsupported') return { ...unit, order: id }
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 409) throw error

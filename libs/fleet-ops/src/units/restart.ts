@@ -3,9 +3,9 @@ import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { Operation, RestartEvent } from '../events.ts'
-import { storedSource, type UnitSource } from '../files/unit-source.ts'
+import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { type StartingUnit, type StartWaitOptions as Wait, waitForStart } from '../wait/wait-for-start.ts'
-import { findStates } from './lookup.ts'
+import { findUnitStates } from './lookup.ts'
 import { relaunch } from './relaunch.ts'
 
 export type RestartOptions = {
@@ -21,7 +21,7 @@ export type RestartOptions = {
 export async function* restartUnits(
   context: OpsContext,
   units: readonly FleetUnit[],
-  { timeoutMs, onlyIfRunning, sourceOf = storedSource }: RestartOptions = {},
+  { timeoutMs, onlyIfRunning, sourceOf = storedUnitSource }: RestartOptions = {},
 ): Operation<RestartEvent> {
   const wait = { targetState: 'launched', timeoutMs } as const
   let hasFailed = false
@@ -35,7 +35,7 @@ export async function* restartUnits(
       hasFailed = true
       continue
     }
-    const statesBefore = await findStates(context.fleet, [name], context.signal)
+    const statesBefore = await findUnitStates(context.fleet, [name], context.signal)
     const unit: StartingUnit = { name, options, isGlobal: global, source: sourceOf(stored), statesBefore }
     yield { kind: 'restart-begun', unit: name, stored, remaining: units.slice(index + 1).map((other) => other.name) }
     const restart = global ? restartGlobal : isRunning ? restartScheduled : startLoaded

@@ -1,11 +1,11 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
-import { type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { Operation, StartEvent } from '../events.ts'
-import { isUp } from '../wait/unit-status.ts'
+import { isUnitRunning } from '../wait/unit-status.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
 import { relaunch } from './relaunch.ts'
-import { type SubmittedUnit, targetStateOf } from './submit.ts'
+import { type SubmittedUnit, targetStateByVerb } from './submit.ts'
 
 export type ActivateOptions = {
   /** The verb that the units were submitted with. */
@@ -38,7 +38,7 @@ export async function* activateUnits(
     units.push(starting)
   }
   if (!noBlock)
-    return (yield* waitForStart(context, units, { targetState: targetStateOf[verb], timeoutMs })) && !hasFailed
+    return (yield* waitForStart(context, units, { targetState: targetStateByVerb[verb], timeoutMs })) && !hasFailed
   for (const { name, isGlobal } of units) if (!isGlobal) yield { kind: 'triggered', unit: name, isGlobal }
   return !hasFailed
 }
@@ -65,7 +65,7 @@ async function* ensureActive(
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
-      ? (await orUnsupported(context.fleet.why(name, context.signal))) === 'unsupported'
+      ? (await catchUnsupportedRoute(context.fleet.why(name, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
   // The original fleetd restarts only through the target state, which would also stop a global unit where it is
@@ -73,15 +73,17 @@ async function* ensureActive(
   if (hasExited && !(isOriginal && isGlobal))
     return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
   if (isOriginal) return waitForOriginals ? unit : 'done'
-  if (states.length === 0 || !states.every(verb === 'start' ? isUp : isLoaded)) return { ...unit, statesBefore: [] }
+  if (states.length === 0 || !states.every(verb === 'start' ? isUnitRunning : isLoaded))
+    return { ...unit, statesBefore: [] }
   yield { kind: 'already', unit: name, state: verb === 'start' ? 'running' : 'loaded', machineIds }
   return 'done'
 }
 
 const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
-  state.hash !== hash || (isUp(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
+  state.hash !== hash ||
+  (isUnitRunning(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
 
 const isLoaded = ({ loadState }: FleetUnitState): boolean => loadState === 'loaded'
 
 const isUpOrStarting = (state: FleetUnitState): boolean =>
-  isUp(state) || (state.activeState === 'activating' && state.subState !== 'auto-restart')
+  isUnitRunning(state) || (state.activeState === 'activating' && state.subState !== 'auto-restart')

@@ -2,20 +2,20 @@
  * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other units
  * if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
-import { type FleetUnit, type FleetUnitState, orUnsupported } from '@cluster/fleet-api/browser'
-import { triggeredBy } from '@cluster/unit-file'
+import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
+import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'
 import type { Operation, StopEvent } from '../events.ts'
-import { isUnschedulable, pollUnits, throttledWhy, type UnitCheck } from '../wait/poll-units.ts'
-import { checkStop, type ExpectedStop } from '../wait/stop-outcome.ts'
+import { createThrottledExplainer, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
+import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
 import { isActive, type UnitStatus } from '../wait/unit-status.ts'
 
 export type StopOptions = {
   /** `stop` keeps the unit loaded on its machine; `unload` removes it from the machine. */
   readonly verb: 'stop' | 'unload'
-  /** The current states of the units, from `findStates`. */
+  /** The current states of the units, from `findUnitStates`. */
   readonly states: readonly FleetUnitState[]
   /** Names of units to skip silently unless there is something to stop, such as the matches of a pattern. */
   readonly onlyIfRunning?: ReadonlySet<string> | undefined
@@ -25,7 +25,7 @@ export type StopOptions = {
   readonly timeoutMs?: number | undefined
 }
 
-type StoppingUnit = ExpectedStop & { readonly name: string }
+type StoppingUnit = AwaitedStopRequest & { readonly name: string }
 
 /** Requests the stop of every unit, then waits until their machines have stopped them. */
 export async function* stopUnits(
@@ -103,7 +103,7 @@ async function* requestStop(
       yield { kind: 'stop-requested', unit, targetState }
       return stopping
     case 'order': {
-      const order = await orUnsupported(fleet.order(unit, { kind: 'stop' }, signal))
+      const order = await catchUnsupportedRoute(fleet.order(unit, { kind: 'stop' }, signal))
       if (order === 'unsupported') {
         yield { kind: 'stop-refused', unit, why: 'no-orders' }
         return 'failed'
@@ -128,10 +128,10 @@ async function* waitForStop(
   const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'unknown'>()
   const checkerOf = (expected: StoppingUnit) => {
     const unit = expected.name
-    const why = throttledWhy(context, unit, firstStateMs)
-    return async (status: UnitStatus, elapsedMs: number): Promise<UnitCheck<StopEvent>> => {
+    const why = createThrottledExplainer(context, unit, firstStateMs)
+    return async (status: UnitStatus, elapsedMs: number): Promise<UnitPollResult<StopEvent>> => {
       const { currentState, machineId } = status.unit ?? {}
-      const outcome = checkStop(expected, status, elapsedMs)
+      const outcome = checkStopOutcome(expected, status, elapsedMs)
       if (outcome === undefined) {
         const isLost = machineId !== undefined && status.states.length === 0 && isUnschedulable(await why(elapsedMs))
         if (!isLost) return { isDone: false }
@@ -161,9 +161,9 @@ async function* waitForStop(
 }
 
 /** Names of the launched sockets, timers, paths and automounts that can start a unit. */
-export const triggersOf = (unit: string, units: readonly FleetUnit[]): readonly string[] =>
+export const findTriggeringUnits = (unit: string, units: readonly FleetUnit[]): readonly string[] =>
   units.flatMap(({ name, options, targetState }) =>
-    targetState === 'launched' && triggeredBy(name, options) === unit ? [name] : [],
+    targetState === 'launched' && triggeredUnitName(name, options) === unit ? [name] : [],
   )
 
 /** Like `systemctl stop`, warn about stopped units that a socket, timer or path can start again. */
@@ -172,7 +172,7 @@ async function* findTriggers({ fleet, signal }: OpsContext, names: readonly stri
   if (triggerable.length === 0) return
   const units = await fleet.listUnits(signal)
   for (const unit of triggerable) {
-    const triggers = triggersOf(unit, units)
+    const triggers = findTriggeringUnits(unit, units)
     if (triggers.length > 0) yield { kind: 'has-triggers', unit, triggers }
   }
 }

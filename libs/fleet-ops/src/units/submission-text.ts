@@ -6,7 +6,7 @@
 import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
-import { fileLineText } from '../files/unit-source.ts'
+import { formatFileLine } from '../files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
 
 /** Formats a notice as one line. */
@@ -106,7 +106,7 @@ function badUnitText({ unit, path, problem, line }: SubmissionError & { kind: 'b
   const { kind, message, fleetMessage, remedy } = problem
   if (kind === 'bad-name') return { message: fleetMessage ?? message, more: [], hint: `${path}: rename the file` }
   if (!requirementProblems.includes(kind)) {
-    const more = [fleetMessage === undefined || line === undefined ? remedy : fileLineText(line)]
+    const more = [fleetMessage === undefined || line === undefined ? remedy : formatFileLine(line)]
     return { message: `failed getting Unit(${path}) from file: ${fleetMessage ?? message}`, more }
   }
   if (fleetMessage !== undefined) return { message: fleetMessage, more: [], hint: `${path}: ${remedy}` }

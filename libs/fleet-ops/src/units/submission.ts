@@ -20,11 +20,11 @@ import {
 } from '@cluster/unit-file'
 import {
   candidatePaths,
+  type FileReadResult,
   type FoundDropIn,
-  type FoundFile,
   isTemplate,
   siblingPath,
-  templateOf,
+  templateNameOfInstance,
   type UnitArgument,
   type UnitFiles,
 } from '../files/unit-argument.ts'
@@ -38,7 +38,7 @@ export type SubmissionInput = {
   /** Whether a unit whose file differs is replaced. */
   readonly replace: boolean
   readonly units: readonly UnitArgument[]
-  /** Units in the cluster by name: the named ones, and the templates of {@link templatesNeeded}. */
+  /** Units in the cluster by name: the named ones, and the templates of {@link templatesToFetch}. */
   readonly remote: ReadonlyMap<string, FleetUnit>
   readonly files: UnitFiles
 }
@@ -101,11 +101,11 @@ const replaceable: Readonly<Record<SubmittingVerb, readonly TargetState[]>> = {
 /**
  * Names of the templates to fetch from the cluster: those of instances that need a text and have no file of their own.
  */
-export function templatesNeeded({ units, remote, files, replace }: Omit<SubmissionInput, 'verb'>): readonly string[] {
+export function templatesToFetch({ units, remote, files, replace }: Omit<SubmissionInput, 'verb'>): readonly string[] {
   const templates = units
     .filter(({ name }) => replace || !remote.has(name))
     .filter((unit) => candidatePaths(unit).every((path) => isAbsent(files.files.get(path))))
-    .map(({ name }) => templateOf(name))
+    .map(({ name }) => templateNameOfInstance(name))
   return [...new Set(templates.filter((template) => template !== undefined))]
 }
 
@@ -211,7 +211,8 @@ function planExisting(
     if (differs) notices.push({ kind: 'differs', unit: name, path, origin: source.origin })
     return keep
   }
-  if (source.kind === 'absent') return err({ kind: 'no-replacement', argument: unit, template: templateOf(name) })
+  if (source.kind === 'absent')
+    return err({ kind: 'no-replacement', argument: unit, template: templateNameOfInstance(name) })
   if (!differs) {
     notices.push({ kind: 'same', unit: name })
     return keep
@@ -245,7 +246,7 @@ function findTexts(
   const { name, path } = unit
   const source = localSource(files, unit)
   if (source.kind === 'refused') return err(source.refusal)
-  const template = templateOf(name)
+  const template = templateNameOfInstance(name)
   if (template === undefined || (source.kind === 'found' && source.origin === 'file')) {
     return source.kind === 'absent' ? err({ kind: 'no-unit', argument: unit }) : ok(source)
   }
@@ -278,7 +279,7 @@ function localSource(
   { path, name }: Pick<UnitArgument, 'path' | 'name'>,
   applies: (dropIn: FoundDropIn) => boolean = () => true,
 ): LocalSource {
-  const template = templateOf(name)
+  const template = templateNameOfInstance(name)
   const isOwn = template === undefined || !isAbsent(files.get(path))
   const place = isOwn ? path : siblingPath(path, template)
   const file = files.get(place)
@@ -317,4 +318,4 @@ export function localFileDiffers(
   return source.kind === 'found' && source.hash !== undefined && source.hash !== hashOptions(existing.options)
 }
 
-const isAbsent = (file: FoundFile | undefined): boolean => file === undefined || file.kind === 'absent'
+const isAbsent = (file: FileReadResult | undefined): boolean => file === undefined || file.kind === 'absent'

@@ -1,17 +1,17 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
 
-import type { FleetUnit, FleetUnitState, PutOutcome } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
 import { expandPatterns, readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
-import { isPattern, parseUnitArguments, type UnitArgument, type UnitFiles } from '../files/unit-argument.ts'
-import { sourceOf } from '../files/unit-source.ts'
+import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } from '../files/unit-argument.ts'
+import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
-import { findStates, findUnits, resolveUnits } from './lookup.ts'
-import { planSubmission, type SubmissionStep, type SubmittingVerb, templatesNeeded } from './submission.ts'
+import { findUnitStates, findUnits, resolveUnits } from './lookup.ts'
+import { planSubmission, type SubmissionStep, type SubmittingVerb, templatesToFetch } from './submission.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
 export type SubmittedUnit = StartingUnit & {
@@ -34,7 +34,7 @@ export type SubmitOptions = {
 }
 
 /** The target state that each of the commands `submit`, `load` and `start` sets. */
-export const targetStateOf = { submit: 'inactive', load: 'loaded', start: 'launched' } as const
+export const targetStateByVerb = { submit: 'inactive', load: 'loaded', start: 'launched' } as const
 
 type Observed = {
   readonly units: readonly UnitArgument[]
@@ -73,10 +73,10 @@ export async function* submitUnits(
 /** A pattern matches files first. For load and start, a pattern that matches no file matches stored units. */
 async function expandArguments(context: OpsContext, { verb, args, files }: SubmitOptions): Promise<readonly string[]> {
   const expanded = await expandPatterns(args, files)
-  if (verb === 'submit' || !expanded.some(isPattern)) return expanded
+  if (verb === 'submit' || !expanded.some(isGlobPattern)) return expanded
   const names = await Promise.all(
     expanded.map(async (arg) => {
-      if (!isPattern(arg) || arg.includes('/') || (await files.exists(arg))) return [arg]
+      if (!isGlobPattern(arg) || arg.includes('/') || (await files.exists(arg))) return [arg]
       const { units } = await resolveUnits(context, [arg])
       return units.length === 0 ? [arg] : units.map(({ name }) => name)
     }),
@@ -93,10 +93,10 @@ async function observe(
   const [files, found, states] = await Promise.all([
     readUnitFiles(reader, units),
     findUnits(fleet, names, signal),
-    verb === 'submit' ? [] : findStates(fleet, names, signal),
+    verb === 'submit' ? [] : findUnitStates(fleet, names, signal),
   ])
   const remote = new Map(found)
-  const templates = templatesNeeded({ units, remote, files, replace }).filter((name) => !remote.has(name))
+  const templates = templatesToFetch({ units, remote, files, replace }).filter((name) => !remote.has(name))
   for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
   return { units, remote, files, states }
 }
@@ -109,13 +109,13 @@ async function* send(
   { units, files, states }: Observed,
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
-  const targetState: TargetState = targetStateOf[verb]
+  const targetState: TargetState = targetStateByVerb[verb]
   const submitted: SubmittedUnit[] = []
   const describe = (name: string, options: readonly UnitOption[]): StartingUnit => ({
     name,
     options,
     isGlobal: isGlobal(name, options),
-    source: sourceOf({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
+    source: chooseUnitSource({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
     statesBefore: states.filter((state) => state.name === name),
   })
   for (const [index, step] of steps.entries()) {
@@ -149,10 +149,10 @@ async function* send(
 
 /** `load` does not stop a unit that is launched, and `submit` never changes a target state. */
 const needsRetarget = ({ targetState }: FleetUnit, verb: SubmittingVerb): boolean =>
-  verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateOf[verb]
+  verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateByVerb[verb]
 
 /** fleetd runs the same check as `planSubmission`, so drop the kinds of warnings that were already yielded as notices. */
-function newWarnings(name: string, options: readonly UnitOption[], outcome: PutOutcome): readonly string[] {
+function newWarnings(name: string, options: readonly UnitOption[], outcome: PutUnitResult): readonly string[] {
   if (outcome.warnings.length === 0) return []
   const checked = checkUnit(name, [{ path: name, text: renderOptions(options) }])
   const known = new Set<unknown>(checked.ok ? checked.value.warnings.map(({ kind }) => kind) : [])

@@ -1,6 +1,6 @@
 /** Polls units until each has a result. The first pauses are short, because most changes finish within milliseconds. */
 
-import { isTransientError, orUnsupported, type UnitExplanation } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, isTransientError, type PlacementExplanation } from '@cluster/fleet-api/browser'
 import { backoffMs } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from './poll.ts'
@@ -25,13 +25,17 @@ export type PollUnitsOptions<Event> = {
   readonly names: readonly string[]
   readonly goal: WaitGoal
   /** Called with each new status of a unit until it returns the unit's final events. */
-  readonly check: (name: string, status: UnitStatus, elapsedMs: number) => Promise<UnitCheck<Event>> | UnitCheck<Event>
+  readonly check: (
+    name: string,
+    status: UnitStatus,
+    elapsedMs: number,
+  ) => Promise<UnitPollResult<Event>> | UnitPollResult<Event>
   /** How long to keep polling. Absent: no limit. */
   readonly timeoutMs?: number | undefined
 }
 
 /** The result of checking a unit's status once: whether the wait for it is over, and the events to yield. */
-export type UnitCheck<Event> = { readonly isDone: boolean; readonly events?: readonly Event[] }
+export type UnitPollResult<Event> = { readonly isDone: boolean; readonly events?: readonly Event[] }
 
 /** With more units than this, listing all units is cheaper than requesting each one. */
 const singleRequestsMax = 4
@@ -94,21 +98,22 @@ const whyBackoff = { initialMs: 400, maxMs: 2000 }
  * @param firstMs time of the first request; the engine needs a moment to place a new unit
  * @returns a function of the elapsed time, which returns `undefined` unless a new request is due
  */
-export function throttledWhy(
+export function createThrottledExplainer(
   { fleet, signal }: OpsContext,
   unit: string,
   firstMs: number,
-): (elapsedMs: number) => Promise<UnitExplanation | 'unsupported' | undefined> {
+): (elapsedMs: number) => Promise<PlacementExplanation | 'unsupported' | undefined> {
   let retry = 0
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
-    const explanation = await orUnsupported(fleet.why(unit, signal))
+    const explanation = await catchUnsupportedRoute(fleet.why(unit, signal))
     nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + backoffMs(whyBackoff, retry++)
     return explanation === 'no-such-unit' ? undefined : explanation
   }
 }
 
 /** Whether no live machine has the unit, and none can take it until the cluster changes. */
-export const isUnschedulable = (answer: UnitExplanation | 'unsupported' | undefined): answer is UnitExplanation =>
-  typeof answer === 'object' && answer.situation === 'waiting'
+export const isUnschedulable = (
+  answer: PlacementExplanation | 'unsupported' | undefined,
+): answer is PlacementExplanation => typeof answer === 'object' && answer.situation === 'waiting'

@@ -1,8 +1,8 @@
-import type { FleetUnitState, UnitReport } from '@cluster/fleet-api'
+import type { AgentUnitReport, FleetUnitState } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
-import { createStartChecker } from './start-outcome.ts'
+import { createStartOutcomeChecker } from './start-outcome.ts'
 
-const stateOf = (activeState: string, report: UnitReport): FleetUnitState => ({
+const stateOf = (activeState: string, report: AgentUnitReport): FleetUnitState => ({
   ...{ name: 'a.timer', machineId: '1a', hash: '0'.repeat(40), loadState: 'loaded', subState: '' },
   ...{ activeState, report },
 })
@@ -12,8 +12,8 @@ const up = stateOf('active', { start: { status: 'succeeded', outcome: 'up' } })
 it('a missing unit that is started by the same command gets five seconds to arrive', () => {
   const reason = { kind: 'missing-trigger', text: 'in whatever words', about: 'a.service' }
   const lacking = stateOf('inactive', { start: { status: 'failed' }, reason })
-  expect(createStartChecker(expected)(lacking, 3000)).toEqual({ kind: 'failed' })
-  const check = createStartChecker({ ...expected, together: ['a.timer', 'a.service'] })
+  expect(createStartOutcomeChecker(expected)(lacking, 3000)).toEqual({ kind: 'failed' })
+  const check = createStartOutcomeChecker({ ...expected, together: ['a.timer', 'a.service'] })
   expect([check(lacking, 3000), check(lacking, 7000), check(up, 7500)]).toEqual([undefined, undefined, { kind: 'up' }])
   expect(check(lacking, 8000)).toEqual({ kind: 'failed' })
 })
@@ -21,11 +21,11 @@ it('a missing unit that is started by the same command gets five seconds to arri
 it('a restart that was refused has failed, though the unit goes on running', () => {
   const reason = { kind: 'name-taken', text: 'this machine has its own a.service' }
   const refused = stateOf('active', { order: '2', start: { status: 'failed' }, reason })
-  expect(createStartChecker({ ...expected, order: '2' })(refused, 100)).toEqual({ kind: 'failed' })
+  expect(createStartOutcomeChecker({ ...expected, order: '2' })(refused, 100)).toEqual({ kind: 'failed' })
 })
 
 it('the verdict of the agent decides, however much or little time has passed', () => {
-  const check = createStartChecker(expected)
+  const check = createStartOutcomeChecker(expected)
   expect(check(up, 0)).toEqual({ kind: 'up' })
   expect(check(stateOf('active', { start: { status: 'pending' } }), 60_000)).toBeUndefined()
   const reason = { kind: 'restarts', text: 'in a loop' }
@@ -33,16 +33,16 @@ it('the verdict of the agent decides, however much or little time has passed', (
 })
 
 it('a verdict on another text, or from before the order, is ignored', () => {
-  expect(createStartChecker({ ...expected, expectedHash: '1'.repeat(40) })(up, 60_000)).toBeUndefined()
-  expect(createStartChecker({ ...expected, order: '2' })(up, 60_000)).toBeUndefined()
+  expect(createStartOutcomeChecker({ ...expected, expectedHash: '1'.repeat(40) })(up, 60_000)).toBeUndefined()
+  expect(createStartOutcomeChecker({ ...expected, order: '2' })(up, 60_000)).toBeUndefined()
 })
 
 it('a unit that has crashed since its successful start is not up', () => {
-  expect(createStartChecker(expected)({ ...up, activeState: 'failed' }, 0)).toEqual({ kind: 'failed' })
+  expect(createStartOutcomeChecker(expected)({ ...up, activeState: 'failed' }, 0)).toEqual({ kind: 'failed' })
 })
 
 it('keeps waiting while the agent retries a timer whose service arrived after it', () => {
-  const check = createStartChecker({
+  const check = createStartOutcomeChecker({
     targetState: 'launched',
     options: [],
     originalTimeoutMs: 0,

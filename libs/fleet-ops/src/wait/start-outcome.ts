@@ -2,9 +2,9 @@
  * The outcome of a start or load on one machine. Our agents report it. Original agents publish only systemd's three
  * states, so the client derives it: docs/rules/fleet.md §3.1, §10.3, trap 22. Pure.
  */
-import { type FleetUnitState, hasTakenOrder, type UnitReason } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
-import { isSameState, isUp, staleStateMs } from './unit-status.ts'
+import { isSameState, isUnitRunning, staleStateGraceMs } from './unit-status.ts'
 
 export type StartOutcome =
   /** The unit is active: a service runs, a socket listens, a timer waits. After a load: systemd has loaded it. */
@@ -14,10 +14,10 @@ export type StartOutcome =
   /** systemd skipped the unit because one of its conditions is not met. */
   | { readonly kind: 'skipped' }
   /** The start failed. `reason` is the last failure reason seen, for use if the agent's current report has none. */
-  | { readonly kind: 'failed'; readonly reason?: UnitReason | undefined }
+  | { readonly kind: 'failed'; readonly reason?: UnitFailureReason | undefined }
 
 /** Describes the start or load request whose outcome the client waits for. */
-export type ExpectedStart = {
+export type AwaitedStartRequest = {
   readonly targetState: 'loaded' | 'launched'
   readonly options: readonly UnitOption[]
   /** The hash of the unit file that must run. States with another hash belong to an older version of the file. */
@@ -36,13 +36,13 @@ export type ExpectedStart = {
  * Derives a start's outcome from a machine's latest unit state and the time since the launch; `undefined` while
  * pending.
  */
-export type StartChecker = (state: FleetUnitState, elapsedMs: number) => StartOutcome | undefined
+export type StartOutcomeChecker = (state: FleetUnitState, elapsedMs: number) => StartOutcome | undefined
 
 /** If a unit fails for lack of another one that is being started with it, allow this long for the agent's retry. */
 const dependencyGraceMs = 5000
 
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
-export function createStartChecker(expected: ExpectedStart): StartChecker {
+export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartOutcomeChecker {
   const { targetState, expectedHash, before, order, together = [] } = expected
   const checkOriginal = createOriginalChecker(expected)
   let blockedSinceMs: number | undefined
@@ -52,11 +52,11 @@ export function createStartChecker(expected: ExpectedStart): StartChecker {
     if (expectedHash !== undefined && state.hash !== expectedHash) return undefined
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }
-      return elapsedMs < staleStateMs && isSameState(before, state) ? undefined : { kind: 'failed' }
+      return elapsedMs < staleStateGraceMs && isSameState(before, state) ? undefined : { kind: 'failed' }
     }
     // An agent never accepts the one-time start command for a unit that it cannot load.
-    if (order !== undefined && !hasTakenOrder(report, order))
-      return loadState === 'loaded' || elapsedMs < staleStateMs ? undefined : { kind: 'failed' }
+    if (order !== undefined && !hasAgentAcceptedOrder(report, order))
+      return loadState === 'loaded' || elapsedMs < staleStateGraceMs ? undefined : { kind: 'failed' }
     // While the agent retries a start, the failure reason is only in `report.start`, not in `report.reason`.
     const blocker = (report.reason ?? report.start?.reason)?.about
     if (blocker !== undefined && together.includes(blocker)) {
@@ -73,7 +73,7 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
   if (start.status === 'failed') return { kind: 'failed', reason: start.reason }
   const { outcome = 'up' } = start
   // A start stays `succeeded` even if the unit crashes later, so check systemd's state before reporting the unit as up.
-  const hasCrashed = state.activeState === 'failed' || (!isUp(state) && reason !== undefined)
+  const hasCrashed = state.activeState === 'failed' || (!isUnitRunning(state) && reason !== undefined)
   return outcome === 'up' && hasCrashed ? { kind: 'failed' } : { kind: outcome }
 }
 
@@ -81,7 +81,10 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
 export function isRestartRefused(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
   return (
-    isUp(state) && reason !== undefined && job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
+    isUnitRunning(state) &&
+    reason !== undefined &&
+    job !== undefined &&
+    !['running', 'done', 'skipped'].includes(job.result)
   )
 }
 
@@ -89,14 +92,14 @@ export function isRestartRefused(state: FleetUnitState): boolean {
 const oneshotSettleMs = 1000
 
 /** As in the original fleetctl, `active` is success and the timeout is failure. A finished oneshot is success, too. */
-function createOriginalChecker({ options, originalTimeoutMs }: ExpectedStart): StartChecker {
+function createOriginalChecker({ options, originalTimeoutMs }: AwaitedStartRequest): StartOutcomeChecker {
   const isOneshot =
     options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
   let wasActivating = false
   let inactiveSinceMs: number | undefined
   return (state, elapsedMs) => {
     const { loadState, activeState, subState } = state
-    if (loadState === 'loaded' && isUp(state)) return { kind: 'up' }
+    if (loadState === 'loaded' && isUnitRunning(state)) return { kind: 'up' }
     if (loadState === 'loaded' && activeState === 'inactive' && isOneshot) {
       inactiveSinceMs ??= elapsedMs
       if (wasActivating || elapsedMs - inactiveSinceMs >= oneshotSettleMs) return { kind: 'ended' }

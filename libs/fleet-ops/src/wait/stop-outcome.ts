@@ -1,6 +1,6 @@
 /** The outcome of a stop or unload, from the published states. Source: docs/rules/fleet.md §10.3, trap 23. Pure. */
-import { type FleetUnitState, hasTakenOrder, type UnitReason } from '@cluster/fleet-api/browser'
-import { hasReachedState, isActive, isSameState, staleStateMs, type UnitStatus } from './unit-status.ts'
+import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
+import { hasReachedState, isActive, isSameState, staleStateGraceMs, type UnitStatus } from './unit-status.ts'
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
@@ -10,7 +10,7 @@ export type StopOutcome =
   | { readonly kind: 'failed'; readonly states: readonly FleetUnitState[] }
 
 /** Describes the stop or unload request whose outcome the client waits for. */
-export type ExpectedStop = {
+export type AwaitedStopRequest = {
   readonly targetState: 'loaded' | 'inactive'
   readonly isGlobal: boolean
   /** The unit's states before the request. */
@@ -24,8 +24,8 @@ export type ExpectedStop = {
  *
  * @returns `undefined` while a machine is still stopping the unit
  */
-export function checkStop(
-  { targetState, isGlobal, before, order }: ExpectedStop,
+export function checkStopOutcome(
+  { targetState, isGlobal, before, order }: AwaitedStopRequest,
   status: UnitStatus,
   elapsedMs: number,
 ): StopOutcome | undefined {
@@ -33,7 +33,9 @@ export function checkStop(
   const ends = states.map((state) => {
     const own = before.find(({ machineId }) => machineId === state.machineId)
     const isFromBefore =
-      order === undefined ? elapsedMs < staleStateMs && isSameState(own, state) : !hasTakenOrder(state.report, order)
+      order === undefined
+        ? elapsedMs < staleStateGraceMs && isSameState(own, state)
+        : !hasAgentAcceptedOrder(state.report, order)
     // A socket with a waiting client may have restarted the unit between two polls.
     const isAgain = own !== undefined && own.report?.invocation !== state.report?.invocation
     return isAgain && isActive(state) && hasDoneStop(state)
@@ -51,13 +53,16 @@ export function checkStop(
   return isNowhere || hasReachedState(targetState, status) ? { kind: 'stopped' } : undefined
 }
 
-const startedAgain: UnitReason = { kind: 'started-again', text: 'it has ended, and something has started it again' }
+const startedAgain: UnitFailureReason = {
+  kind: 'started-again',
+  text: 'it has ended, and something has started it again',
+}
 
 const hasDoneStop = ({ report }: FleetUnitState): boolean =>
   report?.job?.kind === 'stop' && report.job.result === 'done'
 
 /**
- * The outcome on one machine. An agent of the original fleet counts as done; `checkStop` then uses fleet's current
+ * The outcome on one machine. An agent of the original fleet counts as done; `checkStopOutcome` then uses fleet's current
  * state.
  */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {

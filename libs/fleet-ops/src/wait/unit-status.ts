@@ -1,5 +1,5 @@
 /** One unit as the API shows it at one moment, and predicates on systemd's states. */
-import type { FleetUnit, FleetUnitState, UnitReason } from '@cluster/fleet-api/browser'
+import type { FleetUnit, FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
 
 export type UnitStatus = {
   /** Absent: the cluster has no such unit. */
@@ -9,7 +9,7 @@ export type UnitStatus = {
 }
 
 /** The state on the unit's assigned machine; otherwise the state on any machine. */
-export const primaryState = ({ unit, states }: UnitStatus): FleetUnitState | undefined =>
+export const primaryUnitState = ({ unit, states }: UnitStatus): FleetUnitState | undefined =>
   states.find(({ machineId }) => machineId === unit?.machineId) ?? states[0]
 
 /** Whether the unit is running, starting or stopping. */
@@ -17,11 +17,16 @@ export const isActive = ({ activeState }: Pick<FleetUnitState, 'activeState'>): 
   activeState !== 'inactive' && activeState !== 'failed'
 
 /** Whether the unit has finished starting and is running. */
-export const isUp = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
+export const isUnitRunning = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState === 'active' || activeState === 'reloading'
 
 /** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
-export function unitReasonOf({ loadState, activeState, subState, report }: FleetUnitState): UnitReason {
+export function deriveUnitFailureReason({
+  loadState,
+  activeState,
+  subState,
+  report,
+}: FleetUnitState): UnitFailureReason {
   if (report?.reason !== undefined) return report.reason
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
@@ -40,7 +45,7 @@ export function hasReachedState(state: string, { unit, states }: UnitStatus, has
 }
 
 /** Agents report no result for a load or a stop. For this long after the request, an unchanged state may be stale. */
-export const staleStateMs = 2000
+export const staleStateGraceMs = 2000
 
 /** Whether a unit's active state, systemd invocation ID, last job and failure reason are the same as before. */
 export const isSameState = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>

@@ -2,7 +2,7 @@
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import { pollUnits, type WaitingEvent } from './poll-units.ts'
-import { checkStop } from './stop-outcome.ts'
+import { checkStopOutcome } from './stop-outcome.ts'
 
 export type RemovalOptions = {
   /** The states of the units before they were destroyed. */
@@ -30,7 +30,7 @@ export async function* waitForRemoval(
     check: (name, { unit, states }, elapsedMs) => {
       if (unit === undefined && states.length === 0) return { isDone: true }
       const before = statesBefore.filter((state) => state.name === name)
-      const stop = checkStop({ targetState: 'inactive', isGlobal: true, before }, { states }, elapsedMs)
+      const stop = checkStopOutcome({ targetState: 'inactive', isGlobal: true, before }, { states }, elapsedMs)
       const isStopping = states.some(({ report }) => report?.job?.kind === 'stop' && report.job.result === 'running')
       if (stop?.kind === 'failed') leftovers.set(name, stop.states)
       else if (elapsedMs >= timeoutMs || (!isStopping && elapsedMs >= idleMsMax)) leftovers.set(name, states)

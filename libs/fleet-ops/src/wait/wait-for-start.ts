@@ -1,14 +1,20 @@
 /** Waits for the result of a start or load: on the unit's machine, or on every machine that a global unit fits. */
 
-import type { FleetUnitState, UnitExplanation } from '@cluster/fleet-api/browser'
+import type { FleetUnitState, PlacementExplanation } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { MachineStartResult, Operation, StartEvent } from '../events.ts'
 import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
-import { isUnschedulable, type PendingUnit, pollUnits, throttledWhy, type UnitCheck } from './poll-units.ts'
-import { createStartChecker, type StartChecker, type StartOutcome } from './start-outcome.ts'
+import {
+  createThrottledExplainer,
+  isUnschedulable,
+  type PendingUnit,
+  pollUnits,
+  type UnitPollResult,
+} from './poll-units.ts'
+import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from './start-outcome.ts'
 import { hasReachedState, type UnitStatus } from './unit-status.ts'
 
 /** A unit whose start has been requested. */
@@ -39,7 +45,7 @@ type CheckOptions = StartWaitOptions & {
   readonly together: readonly string[]
 }
 
-type Checker = (status: UnitStatus, elapsedMs: number) => Promise<UnitCheck<StartEvent>>
+type Checker = (status: UnitStatus, elapsedMs: number) => Promise<UnitPollResult<StartEvent>>
 
 /** Yields each unit's result as soon as it is known. */
 export async function* waitForStart(
@@ -75,7 +81,7 @@ function withLateMachines({ name, status }: PendingUnit, units: readonly Startin
   return { name, status: isGlobal && states.length > 0 ? { ...status, states } : status }
 }
 
-const notYet: UnitCheck<never> = { isDone: false }
+const notYet: UnitPollResult<never> = { isDone: false }
 
 const isFailure = (event: StartEvent): boolean =>
   event.kind === 'withdrawn' ||
@@ -88,10 +94,10 @@ const placementMs = 200
 function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
   const { name, source, order } = unit
   const { targetState } = options
-  const why = throttledWhy(context, name, placementMs)
+  const why = createThrottledExplainer(context, name, placementMs)
   let hasTarget = false
   let reachedMs: number | undefined
-  let current: { readonly machineId: string; readonly check: StartChecker } | undefined
+  let current: { readonly machineId: string; readonly check: StartOutcomeChecker } | undefined
   return async (status, elapsedMs) => {
     const { unit: stored, states } = status
     // A read right after the request may still show the old target state.
@@ -129,10 +135,10 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
 
 function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
   const { name, source, onlyOn } = unit
-  const why = throttledWhy(context, name, 0)
-  const checkers = new Map<string, StartChecker>()
+  const why = createThrottledExplainer(context, name, 0)
+  const checkers = new Map<string, StartOutcomeChecker>()
   const results = new Map<string, MachineStartResult>()
-  let explanation: UnitExplanation | undefined
+  let explanation: PlacementExplanation | undefined
   return async ({ states }, elapsedMs) => {
     const latest = await why(elapsedMs)
     // An original fleetd cannot say which machines a global unit fits, so there is nothing to wait for.
@@ -165,8 +171,8 @@ function resultOf(state: FleetUnitState, outcome: StartOutcome): MachineStartRes
 async function unschedulable(
   { fleet, signal }: OpsContext,
   { name, options, isGlobal, source }: StartingUnit,
-  explanation: UnitExplanation,
-): Promise<UnitCheck<StartEvent>> {
+  explanation: PlacementExplanation,
+): Promise<UnitPollResult<StartEvent>> {
   const snapshot = await readSnapshot(fleet, signal)
   const answer = explainStoredUnit(explanation, snapshot.units.get(name) ?? { name, options }, snapshot, source)
   return { isDone: true, events: [{ kind: 'unschedulable', unit: name, isGlobal, answer, snapshot }] }
@@ -179,10 +185,10 @@ function checkerOn(
   machineId: string,
   { options, expectedHash, statesBefore, order }: StartingUnit,
   { targetState, timeoutMs = originalStartTimeoutMs, together }: CheckOptions,
-): StartChecker {
+): StartOutcomeChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
   const expected = { targetState, options, expectedHash, before, together, originalTimeoutMs: timeoutMs }
   // A machine that is newly assigned the unit starts it because of its target state, so do not wait for the one-time
   // command.
-  return createStartChecker({ ...expected, order: before === undefined ? undefined : order })
+  return createStartOutcomeChecker({ ...expected, order: before === undefined ? undefined : order })
 }

@@ -8,10 +8,10 @@ import { createFleetEvents } from '../events.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { encodeJobObject, encodeMachine, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createAgent } from './agent.ts'
-import { createVolatileRecordStore, openCheckpointer } from './checkpoint.ts'
-import { createRuntimeCache } from './runtime-cache.ts'
+import { createMemoryCheckpointStorage, openCheckpointer } from './checkpoint.ts'
+import { createSystemdStateCache } from './runtime-cache.ts'
 
 const id = 'm1'
 const keyspace = createKeyspace('/f')
@@ -30,7 +30,7 @@ const viewOf = (units: readonly string[], at = 1, elsewhere: readonly string[] =
     entries.set(keyspace.target(name), elsewhere.includes(name) ? 'm2' : id)
   }
   const revision = toRevision(at)
-  return createViewReader(keyspace).read(
+  return createClusterViewReader(keyspace).read(
     [...entries].map(([key, value]) => ({ key, value, revision })),
     revision,
   )
@@ -79,8 +79,8 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     claims: { keep: () => undefined, of: () => ({ kind: 'taken' }) },
     observed,
     units,
-    runtimeCache: createRuntimeCache(units, clock, 10_000),
-    checkpointer: await openCheckpointer(createVolatileRecordStore(), { machine: id, bootId: 'b' }, silentLogger),
+    runtimeCache: createSystemdStateCache(units, clock, 10_000),
+    checkpointer: await openCheckpointer(createMemoryCheckpointStorage(), { machine: id, bootId: 'b' }, silentLogger),
     policy: defaultPolicy,
     intervalMs: 5000,
     events: {

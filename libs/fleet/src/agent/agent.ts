@@ -9,35 +9,35 @@
  */
 
 import { createTrigger } from '@cluster/prelude'
-import { type MachineTarget, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
+import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { affectsMachine } from './change-filter.ts'
-import type { Claims } from './claims.ts'
+import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
 import type { ReloadTask } from './execute.ts'
 import {
-  arrivalWindowMs,
   createManagedUnits,
-  isLoadedOrFailed,
+  isLoadedOrLoadFailed,
   summarizeUnit,
   type UnitSummary,
+  unitBatchArrivalWindowMs,
 } from './managed-units.ts'
-import { dueOrders, observeInterruptions, observeUnits } from './observe.ts'
+import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
-import { awaitsFollowerKind, planRound, type RoundPlan, type UnitTask } from './round-plan.ts'
+import { type AgentRoundPlan, awaitingMachineOfReason, planAgentRound, type UnitTask } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
-import { currentUnitsOf, machineTargetOf, type OwnMachineInput } from './target.ts'
+import { currentUnitsFromSystemd, type LocalMachineIdentity, targetUnitsForMachine } from './target.ts'
 
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onSlowUnloadEnded'> & {
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
   readonly policy: Policy
-  readonly machine: () => OwnMachineInput
+  readonly machine: () => LocalMachineIdentity
   readonly registrationStatus: () => RegistrationStatus
-  readonly claims: Pick<Claims, 'keep' | 'of'>
+  readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
   /** Time between two rounds when nothing triggers one. */
   readonly intervalMs: number
 }
@@ -58,11 +58,11 @@ export function createAgent(options: AgentOptions) {
     if (view === undefined) return
     dataLossGuard.observe(view, change.resync)
     const isWaiting = managed.entries().some(([, { activity }]) => activity.kind === 'held')
-    const isKnown = (unit: string): boolean => isLoadedOrFailed(managed.get(unit))
+    const isKnown = (unit: string): boolean => isLoadedOrLoadFailed(managed.get(unit))
     if (affectsMachine(change, { view, ownId, isKnownHere: isKnown, isWaiting })) trigger.notify()
   })
 
-  const logRefused = ({ refused }: MachineTarget): void => {
+  const logRefused = ({ refused }: MachineTargetUnits): void => {
     for (const { unit, verdict } of refused) {
       if (!refusedBefore.has(unit)) events.unitKeptOff({ unit, rule: verdict.kind })
     }
@@ -82,11 +82,11 @@ export function createAgent(options: AgentOptions) {
   const mayAwaitFollower = (unit: string): boolean => {
     const { activity } = managed.get(unit)
     const sinceMs = activity.kind === 'held' ? activity.followerWaitSinceMs : undefined
-    return sinceMs === undefined || clock.monotonicMs() - sinceMs < arrivalWindowMs
+    return sinceMs === undefined || clock.monotonicMs() - sinceMs < unitBatchArrivalWindowMs
   }
 
   /** Records which unit starts the plan postpones, and why. Returns whether a reason changed and must be published. */
-  const updateHolds = ({ held }: RoundPlan): boolean => {
+  const updateHolds = ({ held }: AgentRoundPlan): boolean => {
     const before = new Map<string, string>()
     for (const [unit, { activity }] of managed.entries()) {
       if (activity.kind !== 'held') continue
@@ -111,14 +111,14 @@ export function createAgent(options: AgentOptions) {
     if (observeUnits(managed, { runtimes, view, here, checkpoint, nowMs: clock.monotonicMs(), random })) onActed()
     if (status === 'displaced') return await runSteps(planDuplicateUnloads(runtimes, view, ownId), view, new Map())
 
-    observeInterruptions(managed, runtimes, view, claims.of)
-    const target = machineTargetOf(view, machine(), policy)
+    markFencedUnits(managed, runtimes, view, claims.of)
+    const target = targetUnitsForMachine(view, machine(), policy)
     logRefused(target)
     const wanted = target.units.filter(({ name }) => isActionable(view, name)).map((unit) => withEndedRun(unit, view))
-    const current = currentUnitsOf(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
-    const plan = planRound({
+    const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
+    const plan = planAgentRound({
       tasks: planMachine({ units: wanted, isCertain: target.isCertain }, current, policy).filter(isUnitTask),
-      orders: target.isCertain ? dueOrders(managed, wanted, view, ownId, clock.nowMs()) : [],
+      orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
       view,
@@ -129,8 +129,8 @@ export function createAgent(options: AgentOptions) {
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
     const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
-    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === awaitsFollowerKind)
-    return isAwaitingFollower ? Math.min(retryInMs, arrivalWindowMs / 2) : retryInMs
+    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === awaitingMachineOfReason)
+    return isAwaitingFollower ? Math.min(retryInMs, unitBatchArrivalWindowMs / 2) : retryInMs
   }
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))
 
@@ -140,7 +140,7 @@ export function createAgent(options: AgentOptions) {
     /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
     summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
-      const known = managed.entries().filter(([, unit]) => isLoadedOrFailed(unit))
+      const known = managed.entries().filter(([, unit]) => isLoadedOrLoadFailed(unit))
       return new Map(known.map(([name, unit]) => [name, summarizeUnit(unit, stored?.get(name)?.hash)]))
     },
     run: (signal: AbortSignal): Promise<void> =>

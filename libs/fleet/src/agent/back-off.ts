@@ -36,7 +36,7 @@ export type RetryDelaysInput = {
  * start
  * is also retried at once when other units are loaded, because its missing dependency may be among them.
  */
-export function retryDelaysOf(
+export function retryDelaysByUnit(
   steps: readonly AgentStep[],
   { remainingMs, reloadRemainingMs }: RetryDelaysInput,
 ): ReadonlyMap<string, number> {

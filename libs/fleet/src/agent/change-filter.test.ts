@@ -2,7 +2,7 @@ import { toRevision } from '@cluster/kv'
 import { expect, it } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace, type ParsedKey } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { affectsMachine } from './change-filter.ts'
 
 const keyspace = createKeyspace('/f')
@@ -18,7 +18,7 @@ const entries = [
   [keyspace.target('ours.service'), 'm1'],
   [keyspace.target('theirs.service'), 'm2'],
 ].map(([key = '', value = '']) => ({ key, value, revision: toRevision(1) }))
-const view = createViewReader(keyspace).read(entries, toRevision(1))
+const view = createClusterViewReader(keyspace).read(entries, toRevision(1))
 
 const target = (unit: string): ParsedKey => ({ kind: 'target', unit: `${unit}.service` })
 const text: ParsedKey = { kind: 'unit-text', hash: 'ab' }

@@ -3,7 +3,7 @@ import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
-import { isHereOrGlobal } from './target.ts'
+import { isScheduledHereOrGlobal } from './target.ts'
 
 export type ChangeFilterInput = {
   readonly view: ClusterView
@@ -16,7 +16,7 @@ export type ChangeFilterInput = {
 
 export function affectsMachine({ units, keys, resync }: RegistryChange, input: ChangeFilterInput): boolean {
   const { view, ownId, isKnownHere, isWaiting } = input
-  const isOurs = (unit: string): boolean => isKnownHere(unit) || isHereOrGlobal(view.units.get(unit), ownId)
+  const isOurs = (unit: string): boolean => isKnownHere(unit) || isScheduledHereOrGlobal(view.units.get(unit), ownId)
   const isRelevant = (key: ParsedKey): boolean => {
     if (isWaiting && keyWakesWatcher(key, 'waiting-agent')) return true
     if (!keyWakesWatcher(key, 'agent')) return false

@@ -5,10 +5,10 @@
 
 import { describeError, type Logger } from '@cluster/prelude'
 import * as v from 'valibot'
-import type { MachineBoot } from './ended-runs.ts'
+import type { MachineAndBootId } from './ended-runs.ts'
 
 /** Storage for the checkpoint's text. `read` returns `undefined` before the first write. */
-export type RecordStore = {
+export type CheckpointStorage = {
   readonly read: () => Promise<string | undefined>
   /** Replaces the text atomically: a crash leaves either the old or the new one. */
   readonly write: (text: string) => Promise<void>
@@ -37,7 +37,7 @@ export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 export type Checkpointer = Awaited<ReturnType<typeof openCheckpointer>>
 
 /** A checkpoint store in memory, which does not survive the process. */
-export function createVolatileRecordStore(): RecordStore {
+export function createMemoryCheckpointStorage(): CheckpointStorage {
   let text: string | undefined
   return {
     read: async () => text,
@@ -51,7 +51,7 @@ export function createVolatileRecordStore(): RecordStore {
  * Loads the checkpoint of this boot, or begins an empty one. If the machine ID has changed, the launched units are kept
  * and only the revision of the machine key is dropped.
  */
-export async function openCheckpointer(store: RecordStore, here: MachineBoot, log: Logger) {
+export async function openCheckpointer(store: CheckpointStorage, here: MachineAndBootId, log: Logger) {
   const { machine, bootId } = here
   let record: Checkpoint = { machine, bootId, launched: {}, starting: [], orders: {}, kept: {} }
   try {

@@ -9,11 +9,11 @@
 
 import { createTrigger, type Trigger } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
-import type { UnitRuntime } from '@cluster/unit-manager'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { ControllerContext } from '../controller.ts'
-import type { Claim, ClaimOutcome } from '../registry/claim-writes.ts'
+import type { AtMostOneClaim, AtMostOneClaimOutcome } from '../registry/claim-writes.ts'
 
-export type Claims = ReturnType<typeof createClaims>
+export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
 /** Safety margin between killing the unit and the expiry of its claim, for busy machines and clock drift. */
 const marginMs = 2000
@@ -23,13 +23,13 @@ type Kept = {
   readonly trigger: Trigger
   graceMs: number
   isLoaded: boolean
-  claim?: Claim | undefined
+  claim?: AtMostOneClaim | undefined
   rival?: string | undefined
   stopAtMs?: number | undefined
 }
 
 /** @param onChange called when this machine may have gained or lost the lock of an `AtMostOne=true` unit */
-export function createClaims(context: ControllerContext, onChange: () => void) {
+export function createAtMostOneClaims(context: ControllerContext, onChange: () => void) {
   const { config, here, units, observed, events, clock, random } = context
   const registry = context.registry.claims
   /** How long an `AtMostOne=true` unit may keep running after the last renewal of its lock key. */
@@ -99,7 +99,7 @@ export function createClaims(context: ControllerContext, onChange: () => void) {
 
   return {
     /** Claims the `AtMostOne=true` units among these, and releases all other claims. */
-    keep(runtimes: ReadonlyMap<string, UnitRuntime>): void {
+    keep(runtimes: ReadonlyMap<string, UnitRuntimeState>): void {
       for (const [unit, kept] of all) {
         const rules = runtimes.get(unit)?.atMostOne
         // The stop grace period, which is part of the lock's TTL, never shrinks: if a renewal's reply were lost, the
@@ -119,7 +119,7 @@ export function createClaims(context: ControllerContext, onChange: () => void) {
       }
     },
     /** The state of the unit's `AtMostOne=true` lock. `held` means that the unit may run on this machine now. */
-    of(unit: string): ClaimOutcome {
+    of(unit: string): AtMostOneClaimOutcome {
       const kept = all.get(unit)
       if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }
       return { kind: kept?.isLoaded === true && isPermitted(kept) ? 'held' : 'taken' }

@@ -1,8 +1,8 @@
 /** The controllers that every machine runs. */
 import type { Controller, ControllerFactory } from '../controller.ts'
 import { createAgent } from './agent.ts'
-import { createClaims } from './claims.ts'
-import { createPublisher } from './publisher.ts'
+import { createAtMostOneClaims } from './claims.ts'
+import { createUnitStatePublisher } from './publisher.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
 
@@ -13,7 +13,7 @@ const drainTimeoutMs = 105_000
 /** The agent, the publisher of unit states, and the listener for systemd's signals. */
 export const agentControllers: ControllerFactory = (context) => {
   const { config, registration, units, runtimeCache, clock } = context
-  const claims = createClaims(context, (): void => agent.notify())
+  const claims = createAtMostOneClaims(context, (): void => agent.notify())
   const agent = createAgent({
     ...context,
     registrationStatus: registration.registrationStatus,
@@ -21,7 +21,7 @@ export const agentControllers: ControllerFactory = (context) => {
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
   })
-  const publisher = createPublisher(context, agent.summaries)
+  const publisher = createUnitStatePublisher(context, agent.summaries)
 
   const drainUnits = async (): Promise<void> => {
     const limit = new AbortController()

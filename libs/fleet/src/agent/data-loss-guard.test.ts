@@ -3,8 +3,8 @@ import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
 import { encodeJobObject, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
-import { createVolatileRecordStore, openCheckpointer } from './checkpoint.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
+import { createMemoryCheckpointStorage, openCheckpointer } from './checkpoint.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
 
 const keyspace = createKeyspace('/f')
@@ -15,7 +15,7 @@ function viewWith(at: number, keys: Readonly<Record<string, string>> = {}) {
   const revision = toRevision(at)
   const text = [keyspace.unitText(hash), encodeUnitText('[Service]\nExecStart=/bin/sleep infinity\n')] as const
   const entries = Object.keys(keys).length === 0 ? [] : [text, ...Object.entries(keys)]
-  return createViewReader(keyspace).read(
+  return createClusterViewReader(keyspace).read(
     entries.map(([key, value]) => ({ key, value, revision })),
     revision,
   )
@@ -25,7 +25,7 @@ const submitted = { [keyspace.jobObject('a.service')]: encodeJobObject({ name: '
 const wanted = { ...submitted, [keyspace.targetState('a.service')]: 'launched' }
 const placed = { ...wanted, [keyspace.target('a.service')]: 'm2' }
 
-async function live(store = createVolatileRecordStore()) {
+async function live(store = createMemoryCheckpointStorage()) {
   const checkpointer = await openCheckpointer(store, { machine: 'm1', bootId: 'b' }, silentLogger)
   const told: string[] = []
   const dataLossGuard = createDataLossGuard(checkpointer, { storeLostData: ({ units }) => void told.push(units) })

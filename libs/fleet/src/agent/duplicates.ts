@@ -2,7 +2,7 @@
  * A machine whose ID is in use by another live machine is not in the cluster, but may still run duplicates of its
  * units. This module decides which of them to unload. Pure.
  */
-import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
+import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AgentStep } from './round-plan.ts'
 
@@ -11,7 +11,7 @@ import type { AgentStep } from './round-plan.ts'
  * a different invocation. This keeps a second fleetd on the same machine from stopping the units of the first.
  */
 export function planDuplicateUnloads(
-  runtimes: ReadonlyMap<string, UnitRuntime>,
+  runtimes: ReadonlyMap<string, UnitRuntimeState>,
   { units, machines, states }: ClusterView,
   ownId: string,
 ): readonly AgentStep[] {

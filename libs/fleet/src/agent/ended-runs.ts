@@ -4,44 +4,44 @@
  * again. Pure.
  */
 
-import type { UnitReason } from '@cluster/fleet-api'
-import { activityOf, type UnitRuntime } from '@cluster/unit-manager'
+import type { UnitFailureReason } from '@cluster/fleet-api'
+import { classifyActiveState, type UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
-import type { EndedRun } from '../registry/codec.ts'
+import type { UnitCompletionRecord } from '../registry/codec.ts'
 
-export type MachineBoot = { readonly machine: string; readonly bootId: string }
+export type MachineAndBootId = { readonly machine: string; readonly bootId: string }
 
 /** The boot ID of a unit that had already ended when it moved here. A reboot of this machine does not run it again. */
 const ranElsewhere = ''
 
 /** Whether the agent must not start a launched unit, because the unit has already run to its end. */
-export const hasRunToCompletion = (unit: RegistryUnit | undefined, { machine, bootId }: MachineBoot): boolean =>
+export const hasRunToCompletion = (unit: RegistryUnit | undefined, { machine, bootId }: MachineAndBootId): boolean =>
   unit?.ended !== undefined &&
   unit.targetState === 'launched' &&
   (unit.ended.machine !== machine || unit.ended.bootId === bootId || unit.ended.bootId === ranElsewhere)
 
-export type EndedRunInput = {
+export type CompletionRecordInput = {
   readonly unit: RegistryUnit
-  readonly runtime: UnitRuntime
+  readonly runtime: UnitRuntimeState
   /** Started on this machine, and not stopped since. */
   readonly isLaunched: boolean
   /** The diagnosis, if the unit has a problem. */
-  readonly reason: UnitReason | undefined
+  readonly reason: UnitFailureReason | undefined
   /** ID of the last start, stop or restart command that this machine has taken for the unit. */
   readonly order: string | undefined
-  readonly here: MachineBoot
+  readonly here: MachineAndBootId
 }
 
 /** The value for the unit's `ended` key: `undefined` deletes the key, and `as-is` leaves it unchanged. */
-export function endedRunOf(input: EndedRunInput): EndedRun | undefined | 'as-is' {
+export function nextCompletionRecord(input: CompletionRecordInput): UnitCompletionRecord | undefined | 'as-is' {
   const { unit, runtime, isLaunched, reason, order, here } = input
   if (unit.targetState !== 'launched' || !unit.name.endsWith('.service') || unit.requirements.global) return undefined
   if (!isLaunched || runtime.atMostOne?.wasInterrupted === true) return 'as-is'
-  const activity = activityOf(runtime.activeState)
+  const activity = classifyActiveState(runtime.activeState)
   // `hasRun` is false if the unit had ended before it moved here, or if systemd has forgotten its run.
   return match({ activity, wasStopped: runtime.wasStopped === true, hasRun: hasRun(runtime), before: unit.ended })
-    .returnType<EndedRun | undefined | 'as-is'>()
+    .returnType<UnitCompletionRecord | undefined | 'as-is'>()
     .with({ activity: P.union('running', 'starting') }, () => undefined)
     .with({ activity: P.union('stopping', 'unknown') }, () => 'as-is')
     .with({ wasStopped: true }, () => undefined)
@@ -52,11 +52,11 @@ export function endedRunOf(input: EndedRunInput): EndedRun | undefined | 'as-is'
 }
 
 /** systemd's own exit codes mean that the program never ran. Another machine may have what is missing here. */
-const isBeforeTheProgram = ({ exit }: UnitRuntime): boolean =>
+const isBeforeTheProgram = ({ exit }: UnitRuntimeState): boolean =>
   exit?.kind === 'exited' && exit.status >= 200 && exit.status <= 243
 
 /** Whether the last start actually ran the unit's program. */
-const hasRun = (runtime: UnitRuntime): boolean =>
+const hasRun = (runtime: UnitRuntimeState): boolean =>
   runtime.invocationId !== undefined &&
   (runtime.job === undefined || ranJobs.has(runtime.job.result)) &&
   !isBeforeTheProgram(runtime)

@@ -1,7 +1,14 @@
 /** Holds the state machine (`unit-fsm.ts`) of every unit that the agent knows, and summarises it for the publisher. */
 
-import type { UnitReason, UnitReport } from '@cluster/fleet-api'
-import { hashOf, initialUnit, launchedHashOf, type ManagedUnit, nextUnitState, type UnitEvent } from './unit-fsm.ts'
+import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
+import {
+  initialManagedUnit,
+  type ManagedUnit,
+  nextUnitState,
+  type UnitEvent,
+  unitFileHashAtLaunch,
+  unitFileHashOnDisk,
+} from './unit-fsm.ts'
 
 /** The states of all units of this machine, by unit name. */
 export type ManagedUnits = ReturnType<typeof createManagedUnits>
@@ -9,7 +16,7 @@ export type ManagedUnits = ReturnType<typeof createManagedUnits>
 /** @param takenOrders by unit, the ID of the last start, stop or restart command that an earlier fleetd carried out */
 export function createManagedUnits(takenOrders: Readonly<Record<string, string>>) {
   const units = new Map<string, ManagedUnit>()
-  const get = (unit: string): ManagedUnit => units.get(unit) ?? initialUnit
+  const get = (unit: string): ManagedUnit => units.get(unit) ?? initialManagedUnit
   const dispatch = (unit: string, event: UnitEvent): ManagedUnit => {
     const state = nextUnitState(get(unit), event)
     if (isInitial(state)) units.delete(unit)
@@ -18,7 +25,7 @@ export function createManagedUnits(takenOrders: Readonly<Record<string, string>>
   }
   for (const [unit, order] of Object.entries(takenOrders)) dispatch(unit, { type: 'order-inherited', order })
   return {
-    /** Returns `initialUnit` for an unknown name. */
+    /** Returns `initialManagedUnit` for an unknown name. */
     get,
     /** Applies an event and returns the new state. */
     dispatch,
@@ -34,7 +41,7 @@ const isInitial = ({ lifecycle, activity, startJob, ...rest }: ManagedUnit): boo
   Object.values(rest).every((value) => value === undefined)
 
 /** Whether this machine has the unit, or has failed to load it. */
-export const isLoadedOrFailed = ({ lifecycle, failure }: ManagedUnit): boolean =>
+export const isLoadedOrLoadFailed = ({ lifecycle, failure }: ManagedUnit): boolean =>
   lifecycle.kind !== 'absent' || failure !== undefined
 
 /** The part of a unit's state that the publisher needs. */
@@ -50,27 +57,27 @@ export type UnitSummary = {
   /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly order: string | undefined
   /** The systemd call that failed, or the start that the agent postpones, with the reason. */
-  readonly problem: (Pick<UnitReport, 'job'> & { readonly reason: UnitReason }) | undefined
+  readonly problem: (Pick<AgentUnitReport, 'job'> & { readonly reason: UnitFailureReason }) | undefined
   /** Until this time a refused start is reported as still running: a missing dependency may be about to arrive. */
   readonly pendingUntilMs: number | undefined
 }
 
 /** Units that one fleetctl command starts may reach a machine up to this long after each other. */
-export const arrivalWindowMs = 1000
+export const unitBatchArrivalWindowMs = 1000
 
 /** @param registryHash hash of the unit's text in the registry */
 export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
   const { activity, startJob, failure, refusal } = unit
   return {
-    launchedHash: launchedHashOf(unit),
+    launchedHash: unitFileHashAtLaunch(unit),
     startId: startJob.kind === 'none' ? undefined : startJob.id,
     hasStepFailed: failure !== undefined,
-    hash: hashOf(unit) ?? registryHash,
+    hash: unitFileHashOnDisk(unit) ?? registryHash,
     order: unit.takenOrder,
     // A start that the agent postpones is reported to clients as a systemd job that is still running.
     problem:
       activity.kind === 'held' ? { reason: activity.reason, job: { kind: 'start', result: 'running' } } : failure,
     pendingUntilMs:
-      activity.kind === 'starting' ? Number.POSITIVE_INFINITY : refusal && refusal.sinceMs + arrivalWindowMs,
+      activity.kind === 'starting' ? Number.POSITIVE_INFINITY : refusal && refusal.sinceMs + unitBatchArrivalWindowMs,
   }
 }

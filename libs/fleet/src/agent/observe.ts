@@ -2,21 +2,21 @@
 
 import type { Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
-import { isUp, type UnitRuntime } from '@cluster/unit-manager'
+import { isActiveOrActivating, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { isPlausibleOrderTime } from '../registry/stored-value.ts'
+import { isCommandTimePlausible } from '../registry/stored-value.ts'
 import type { Checkpoint } from './checkpoint.ts'
-import type { Claims } from './claims.ts'
-import { hasRunToCompletion, type MachineBoot } from './ended-runs.ts'
+import type { AtMostOneClaims } from './claims.ts'
+import { hasRunToCompletion, type MachineAndBootId } from './ended-runs.ts'
 import type { ManagedUnits } from './managed-units.ts'
-import type { DueOrder } from './round-plan.ts'
-import { adoptedLifecycle, isHereOrGlobal } from './target.ts'
+import type { PendingUnitCommand } from './round-plan.ts'
+import { isScheduledHereOrGlobal, lifecycleOfAdoptedUnit } from './target.ts'
 import { requiredUnits, wasTriggerStartRefused } from './unit-dependencies.ts'
 
-export type ObserveInput = {
-  readonly runtimes: ReadonlyMap<string, UnitRuntime>
+export type ObserveUnitsInput = {
+  readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
   readonly view: ClusterView
-  readonly here: MachineBoot
+  readonly here: MachineAndBootId
   /** Tells which units an earlier fleetd process has launched. */
   readonly checkpoint: Checkpoint
   readonly nowMs: number
@@ -29,13 +29,16 @@ export type ObserveInput = {
  *
  * @returns whether a failure was cleared, so that the unit's state must be published again
  */
-export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolean {
+export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): boolean {
   const { runtimes, view, here, checkpoint, nowMs, random } = input
   for (const [name, runtime] of runtimes) {
     const { lifecycle, startJob } = managed.get(name)
     if (lifecycle.kind === 'absent') {
       const hasEnded = hasRunToCompletion(view.units.get(name), here)
-      managed.dispatch(name, { type: 'adopted', lifecycle: adoptedLifecycle(name, runtime, checkpoint, hasEnded) })
+      managed.dispatch(name, {
+        type: 'adopted',
+        lifecycle: lifecycleOfAdoptedUnit(name, runtime, checkpoint, hasEnded),
+      })
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
     if (wasTriggerStartRefused(name, runtime)) {
@@ -50,7 +53,8 @@ export function observeUnits(managed: ManagedUnits, input: ObserveInput): boolea
       type: 'observed',
       runtime: runtimes.get(name),
       target: hashAndStateKey(view, name),
-      placement: stored === undefined ? 'destroyed' : isHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
+      placement:
+        stored === undefined ? 'destroyed' : isScheduledHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
       hasOrders: view.orders.has(name),
     })
     if (before.failure !== after.failure) wasFailureCleared = true
@@ -68,20 +72,20 @@ export function hashAndStateKey({ units }: ClusterView, unit: string): string {
  * Marks as interrupted the `AtMostOne=true` units that were stopped because their lock could not be renewed, and the
  * units that depend on them, so that the planner starts them again.
  */
-export function observeInterruptions(
+export function markFencedUnits(
   managed: ManagedUnits,
-  runtimes: ReadonlyMap<string, UnitRuntime>,
+  runtimes: ReadonlyMap<string, UnitRuntimeState>,
   { units }: ClusterView,
-  claimOf: Claims['of'],
+  claimOf: AtMostOneClaims['of'],
 ): void {
   const interrupt = (unit: string): void => {
     const runtime = runtimes.get(unit)
-    if (runtime === undefined || isUp(runtime) || units.get(unit)?.ended !== undefined) return
+    if (runtime === undefined || isActiveOrActivating(runtime) || units.get(unit)?.ended !== undefined) return
     managed.dispatch(unit, { type: 'interrupted' })
   }
   for (const [unit, runtime] of runtimes) {
     if (runtime.atMostOne === undefined) continue
-    const isInterrupted = runtime.atMostOne.wasInterrupted && !isUp(runtime)
+    const isInterrupted = runtime.atMostOne.wasInterrupted && !isActiveOrActivating(runtime)
     if (isInterrupted) interrupt(unit)
     const wasResumed = managed.get(unit).isResumed
     const isResumed = isInterrupted && claimOf(unit).kind === 'held'
@@ -105,14 +109,14 @@ export function observeInterruptions(
  * @param wanted units that this machine should have
  * @param nowMs wall-clock time
  */
-export function dueOrders(
+export function pendingUnitCommands(
   managed: ManagedUnits,
   wanted: readonly TargetUnit[],
   view: ClusterView,
   ownId: string,
   nowMs: number,
-): readonly DueOrder[] {
-  const due = new Map<string, DueOrder>()
+): readonly PendingUnitCommand[] {
+  const due = new Map<string, PendingUnitCommand>()
   for (const { name, targetState } of wanted) {
     // A unit that has moved here must not repeat a start, stop or restart that its previous machine carried out.
     const inherited = view.units.get(name)?.ended?.order
@@ -121,7 +125,7 @@ export function dueOrders(
     const { dueOrder, takenOrder = '' } = managed.get(name)
     const stored = view.orders
       .get(name)
-      ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isPlausibleOrderTime(id, nowMs))
+      ?.findLast(({ id, machine }) => (machine === undefined || machine === ownId) && isCommandTimePlausible(id, nowMs))
     const order = stored === undefined ? dueOrder : { ...stored, unit: name }
     if (order !== undefined && order.id > takenOrder) due.set(name, order)
   }

@@ -2,16 +2,16 @@ import { describe, expect, it } from 'vitest'
 import {
   type LastPublished,
   nextAllowedChangeAtMs,
-  type PublicationInput,
-  planPublication,
+  planStatePublishing,
   rateLimitAfterChange,
-  refreshAfterMs,
+  type StatePublishInput,
+  ttlRefreshAfterMs,
 } from './publication-plan.ts'
 
 const value = { loadState: 'loaded', activeState: 'active', subState: 'running', machine: 'm', hash: 'aa' }
-const plan = (change: Partial<PublicationInput>) =>
+const plan = (change: Partial<StatePublishInput>) =>
   [
-    ...planPublication({
+    ...planStatePublishing({
       states: new Map(),
       undecided: new Set(),
       launched: new Set(),
@@ -56,7 +56,7 @@ describe('what is published', () => {
     [30, 24_000],
     [10, 5000],
     [6, 3000],
-  ])('with a TTL of %i s is refreshed after %i ms', (ttl, ms) => expect(refreshAfterMs(ttl)).toBe(ms))
+  ])('with a TTL of %i s is refreshed after %i ms', (ttl, ms) => expect(ttlRefreshAfterMs(ttl)).toBe(ms))
 
   it('of a unit that changes all the time is five changes at once, then one a second', () => {
     let last: LastPublished = {}

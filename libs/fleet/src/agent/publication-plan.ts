@@ -4,7 +4,7 @@
  */
 import { encodeUnitState, type UnitState } from '../registry/codec.ts'
 
-export type PublicationTask =
+export type StatePublishTask =
   | { readonly kind: 'put-state'; readonly unit: string; readonly state: UnitState }
   /** Renews the TTL of an unchanged state. */
   | { readonly kind: 'refresh-state'; readonly unit: string; readonly state: UnitState }
@@ -47,7 +47,7 @@ export const rateLimitAfterChange = (
   nowMs: number,
 ): number => Math.max(busyUntilMs, nowMs) + changeEveryMs
 
-export type PublicationInput = {
+export type StatePublishInput = {
   /** The state to publish for each unit. */
   readonly states: ReadonlyMap<string, UnitState>
   /** Units whose new state is not ready yet. Their published state is kept. */
@@ -61,11 +61,11 @@ export type PublicationInput = {
 }
 
 /** Returns the writes for each unit, in order. */
-export function planPublication(input: PublicationInput): ReadonlyMap<string, readonly PublicationTask[]> {
+export function planStatePublishing(input: StatePublishInput): ReadonlyMap<string, readonly StatePublishTask[]> {
   const { states, undecided, launched, published, nowMs, refreshMs } = input
-  const plan = new Map<string, readonly PublicationTask[]>()
+  const plan = new Map<string, readonly StatePublishTask[]>()
   for (const unit of new Set([...published.keys(), ...states.keys(), ...launched])) {
-    const tasks: PublicationTask[] = []
+    const tasks: StatePublishTask[] = []
     const last = published.get(unit)
     const state = undecided.has(unit) ? last?.state?.value : states.get(unit)
     if (state !== undefined) {
@@ -100,4 +100,4 @@ export const isSameState = (one: UnitState, other: UnitState): boolean =>
  * When to refresh a key with this TTL: late enough to spare the store, early enough to survive one failed write.
  * Source: docs/rules/fleet.md §6.4 "heartbeat".
  */
-export const refreshAfterMs = (ttlSeconds: number): number => (ttlSeconds > 10 ? ttlSeconds * 800 : ttlSeconds * 500)
+export const ttlRefreshAfterMs = (ttlSeconds: number): number => (ttlSeconds > 10 ? ttlSeconds * 800 : ttlSeconds * 500)

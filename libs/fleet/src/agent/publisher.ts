@@ -7,20 +7,20 @@ import { createTrigger } from '@cluster/prelude'
 import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
-import { type EndedRun, encodeEndedRun } from '../registry/codec.ts'
+import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
   isSameState,
   type LastPublished,
   nextAllowedChangeAtMs,
-  type PublicationTask,
-  planPublication,
+  planStatePublishing,
   rateLimitAfterChange,
-  refreshAfterMs,
+  type StatePublishTask,
   stopReportDelayMs,
+  ttlRefreshAfterMs,
 } from './publication-plan.ts'
-import { createReporter } from './reporter.ts'
+import { createUnitStateReporter } from './reporter.ts'
 
 /** The same concurrency as fleet's unit state publisher. */
 const writesAtOnce = 5
@@ -31,12 +31,15 @@ const retryAfterMs = 1000
  */
 const stateTtlSeconds = 120
 
-export function createPublisher(context: ControllerContext, summaries: () => ReadonlyMap<string, UnitSummary>) {
+export function createUnitStatePublisher(
+  context: ControllerContext,
+  summaries: () => ReadonlyMap<string, UnitSummary>,
+) {
   const { here, registration, observed, units, runtimeCache, events, clock, random } = context
   const [{ machine }, registry] = [here, context.registry.agent]
   const trigger = createTrigger(clock)
-  const refreshMs = refreshAfterMs(stateTtlSeconds)
-  const report = createReporter(here, createLogTails(units, clock, trigger.notify))
+  const refreshMs = ttlRefreshAfterMs(stateTtlSeconds)
+  const report = createUnitStateReporter(here, createLogTails(units, clock, trigger.notify))
   const published = new Map<string, LastPublished>()
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()
@@ -68,7 +71,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
 
   /** Makes one registry write for a unit, and returns the update to the record of what was last published. */
   const execute = async (
-    task: PublicationTask,
+    task: StatePublishTask,
     last: LastPublished,
     signal: AbortSignal,
   ): Promise<LastPublished | undefined> => {
@@ -113,7 +116,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
     }
   }
 
-  const keepEnd = async (unit: string, end: EndedRun | undefined, signal: AbortSignal): Promise<void> => {
+  const keepEnd = async (unit: string, end: UnitCompletionRecord | undefined, signal: AbortSignal): Promise<void> => {
     await registry.keys.ended(unit).set(end, { signal })
     writtenEnds.set(unit, textOfEnd(end))
     const last = published.get(unit) ?? {}
@@ -129,7 +132,7 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
     const runtimes = await runtimeCache.list()
     const nowMs = clock.monotonicMs()
     const { states, undecided, launched, ends, changesAtMs } = report(view, runtimes, all, nowMs)
-    const plan = planPublication({ states, undecided, launched, published, nowMs, refreshMs })
+    const plan = planStatePublishing({ states, undecided, launched, published, nowMs, refreshMs })
     let didFail = false
     const attempt = async (unit: string, work: () => Promise<void>): Promise<void> => {
       try {
@@ -178,7 +181,8 @@ export function createPublisher(context: ControllerContext, summaries: () => Rea
   }
 }
 
-const textOfEnd = (end: EndedRun | undefined): string => (end === undefined ? '' : encodeEndedRun(end))
+const textOfEnd = (end: UnitCompletionRecord | undefined): string =>
+  end === undefined ? '' : encodeCompletionRecord(end)
 
 /** When a unit may need its next write without any event: a refresh, a delayed stop, or a rate-limited change. */
 function nextWriteAtMs(last: LastPublished, nowMs: number, refreshMs: number): number {

@@ -1,33 +1,38 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start verdict. */
 
-import type { UnitReason, UnitReport, UnitStart } from '@cluster/fleet-api'
-import { diagnose, type UnitRuntime, withContainerError } from '@cluster/unit-manager'
+import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
+import { diagnose, type UnitRuntimeState, withContainerError } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { EndedRun, UnitState } from '../registry/codec.ts'
-import { endedRunOf, type MachineBoot } from './ended-runs.ts'
-import { failedRuns } from './failed-runs.ts'
+import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
+import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
+import { lastFailureStates } from './failed-runs.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
-import type { PublicationInput } from './publication-plan.ts'
-import { checkStart, type StartCheck } from './start-check.ts'
-import { isHereOrGlobal } from './target.ts'
+import type { StatePublishInput } from './publication-plan.ts'
+import { checkStartOutcome, type StartOutcomeCheck } from './start-check.ts'
+import { isScheduledHereOrGlobal } from './target.ts'
 
 /** Everything that this machine has to publish about its units at one moment. */
-export type MachineReport = Pick<PublicationInput, 'states' | 'undecided' | 'launched'> & {
+export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 'launched'> & {
   /** The value for each unit's `ended` key; `undefined` deletes it. Units that are absent keep theirs. */
-  readonly ends: ReadonlyMap<string, EndedRun | undefined>
+  readonly ends: ReadonlyMap<string, UnitCompletionRecord | undefined>
   /** Monotonic time at which the report changes without any event; `Infinity` if it does not. */
   readonly changesAtMs: number
 }
 
 /** Returns the function that makes the report. It remembers failed runs and start checks from one call to the next. */
-export function createReporter(here: MachineBoot, logTails: LogTails) {
+export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails) {
   const { machine } = here
-  let failed: ReadonlyMap<string, UnitRuntime> = new Map()
-  let startChecks: ReadonlyMap<string, StartCheck> = new Map()
+  let failed: ReadonlyMap<string, UnitRuntimeState> = new Map()
+  let startChecks: ReadonlyMap<string, StartOutcomeCheck> = new Map()
 
   /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
-  const diagnosisOf = (unit: string, runtime: UnitRuntime, text: string, order?: string): Diagnosis | undefined => {
+  const diagnosisOf = (
+    unit: string,
+    runtime: UnitRuntimeState,
+    text: string,
+    order?: string,
+  ): Diagnosis | undefined => {
     const reason = diagnose(unit, text, runtime)
     if (reason === undefined) return {}
     const { invocationId, activeState, exit, wasStopped } = runtime
@@ -40,9 +45,9 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */
   const stateOf = (
-    runtime: UnitRuntime | undefined,
+    runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<UnitReport, 'reason' | 'hasEnded'>,
+    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded'>,
     nowMs: number,
   ): UnitState | undefined => {
     const { problem, order, pendingUntilMs = 0 } = summary ?? {}
@@ -51,7 +56,7 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
     const { loadState, activeState, subState } = runtime ?? notLoaded
     const isPending = nowMs < pendingUntilMs
     const job = isPending ? ({ kind: 'start', result: 'running' } as const) : (problem?.job ?? runtime?.job)
-    const report: UnitReport = {
+    const report: AgentUnitReport = {
       invocation: runtime?.invocationId,
       job: job && { kind: job.kind, result: job.result },
       order,
@@ -63,17 +68,17 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
 
   return (
     view: ClusterView,
-    runtimes: ReadonlyMap<string, UnitRuntime>,
+    runtimes: ReadonlyMap<string, UnitRuntimeState>,
     summaries: ReadonlyMap<string, UnitSummary>,
     nowMs: number,
-  ): MachineReport => {
+  ): UnitStatesReport => {
     logTails.keepOnly(runtimes)
-    failed = failedRuns(failed, runtimes)
+    failed = lastFailureStates(failed, runtimes)
     const states = new Map<string, UnitState>()
     const undecided = new Set<string>()
     const launched = new Set<string>()
-    const ends = new Map<string, EndedRun | undefined>()
-    const checks = new Map<string, StartCheck>()
+    const ends = new Map<string, UnitCompletionRecord | undefined>()
+    const checks = new Map<string, StartOutcomeCheck>()
     for (const unit of new Set([...runtimes.keys(), ...summaries.keys()])) {
       const [runtime, stored, summary] = [runtimes.get(unit), view.units.get(unit), summaries.get(unit)]
       const { order, launchedHash, startId, hasStepFailed = false } = summary ?? {}
@@ -90,16 +95,16 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
       const end =
         runtime === undefined || stored?.machine !== machine
           ? 'as-is'
-          : endedRunOf({ unit: stored, runtime, isLaunched, reason: diagnosis.reason, order, here })
+          : nextCompletionRecord({ unit: stored, runtime, isLaunched, reason: diagnosis.reason, order, here })
       if (end !== 'as-is') ends.set(unit, end)
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
       const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined }, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
-      const isTargetLaunched = stored?.targetState === 'launched' && isHereOrGlobal(stored, machine)
+      const isTargetLaunched = stored?.targetState === 'launched' && isScheduledHereOrGlobal(stored, machine)
       const startInput = { state, options, isTargetLaunched, launchedHash, startId, hasStepFailed, nowMs }
-      const check = checkStart(lastCheck, startInput)
+      const check = checkStartOutcome(lastCheck, startInput)
       if (check !== undefined) checks.set(unit, check)
       states.set(unit, check === undefined ? state : withStart(state, check.start))
     }
@@ -112,12 +117,12 @@ export function createReporter(here: MachineBoot, logTails: LogTails) {
   }
 }
 
-type Diagnosis = { readonly reason?: UnitReason }
+type Diagnosis = { readonly reason?: UnitFailureReason }
 
 /**
  * Adds whether the latest start succeeded. Its failure reason is omitted if the state has one, to keep the value small.
  */
-const withStart = (state: UnitState, start: UnitStart): UnitState => ({
+const withStart = (state: UnitState, start: UnitStartResult): UnitState => ({
   ...state,
   report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },
 })

@@ -3,13 +3,13 @@
  * one-time start, stop or restart), and postpones the starts that must wait. Pure.
  */
 
-import type { UnitOrder, UnitReason } from '@cluster/fleet-api'
+import type { OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude'
 import type { MachineTask } from '@cluster/scheduler'
-import { readAtMostOne, triggeredBy } from '@cluster/unit-file'
-import { hasEnded, type UnitRuntime } from '@cluster/unit-manager'
+import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file'
+import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
-import type { Claims } from './claims.ts'
+import type { AtMostOneClaims } from './claims.ts'
 import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 
 export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
@@ -19,35 +19,35 @@ export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
  */
 export type AgentStep = UnitTask & { readonly order?: string }
 
-export type DueOrder = Pick<UnitOrder, 'kind'> & { readonly id: string; readonly unit: string }
+export type PendingUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string; readonly unit: string }
 
-export type RoundPlan = {
+export type AgentRoundPlan = {
   readonly steps: readonly AgentStep[]
   /** The units whose start is held back, each with the reason. */
-  readonly held: ReadonlyMap<string, UnitReason>
+  readonly held: ReadonlyMap<string, UnitFailureReason>
 }
 
-export type RoundInput = {
+export type AgentRoundInput = {
   /** The result of `planMachine`, in its order. */
   readonly tasks: readonly UnitTask[]
-  readonly orders: readonly DueOrder[]
+  readonly orders: readonly PendingUnitCommand[]
   /** Names of the units that this machine should have. */
   readonly wanted: ReadonlySet<string>
-  readonly runtimes: ReadonlyMap<string, UnitRuntime>
+  readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
   readonly view: ClusterView
   readonly ownId: string
-  readonly claimOf: Claims['of']
+  readonly claimOf: AtMostOneClaims['of']
   /** Whether the unit's start may still wait for a dependency that is about to be scheduled here. */
   readonly mayWait: (unit: string) => boolean
 }
 
 /** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
-export const awaitsFollowerKind = 'comes-along'
+export const awaitingMachineOfReason = 'comes-along'
 
 /** Returns this round's steps, and the unit starts that are postponed. `executeSteps` sorts the steps into phases. */
-export function planRound(input: RoundInput): RoundPlan {
+export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   const { tasks, orders, runtimes, view } = input
-  const held = new Map<string, UnitReason>()
+  const held = new Map<string, UnitFailureReason>()
   let steps = withOrders(tasks, orders)
 
   const leaving = unitsUpElsewhere(input)
@@ -62,7 +62,7 @@ export function planRound(input: RoundInput): RoundPlan {
       if (late !== undefined && machine !== undefined) held.set(unit, stillElsewhere(unit, late, machine))
       else if (next !== undefined && input.mayWait(unit)) {
         const text = `waits a moment for ${next}, which it starts and which follows it here`
-        held.set(unit, { kind: awaitsFollowerKind, text })
+        held.set(unit, { kind: awaitingMachineOfReason, text })
       }
     }
   }
@@ -74,7 +74,7 @@ export function planRound(input: RoundInput): RoundPlan {
     (step) => step.kind === 'restart' || (isStartOrRestart(step) && !isUp(runtimes, step.unit)),
   )
   for (const { unit } of starts) {
-    const service = unit.endsWith('.socket') ? triggeredBy(unit, view.units.get(unit)?.options ?? []) : undefined
+    const service = unit.endsWith('.socket') ? triggeredUnitName(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
     if (service === undefined || runtime === undefined || hasEnded(runtime.activeState)) continue
     // Do not stop the service before the socket is loaded: it may never load, or already be active because it is being
@@ -96,7 +96,7 @@ export function planRound(input: RoundInput): RoundPlan {
 /** Whether a step starts or restarts its unit. */
 export const isStartOrRestart = ({ kind }: AgentStep): boolean => kind === 'start' || kind === 'restart'
 
-const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean =>
+const isUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): boolean =>
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 
 /**
@@ -104,7 +104,7 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntime>, unit: string): boolean
  * it.
  * The target state wins: an order does not start a unit that is about to be stopped or unloaded.
  */
-function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): readonly AgentStep[] {
+function withOrders(tasks: readonly UnitTask[], orders: readonly PendingUnitCommand[]): readonly AgentStep[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))
   const done = new Set<string>()
   const steps = tasks.map((task): AgentStep => {
@@ -124,7 +124,7 @@ function withOrders(tasks: readonly UnitTask[], orders: readonly DueOrder[]): re
  * Units that are scheduled here but still active on their previous machine. A machine that is not registered is lost,
  * so the agent does not wait for it.
  */
-function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): ReadonlyMap<string, RegistryMachine> {
+function unitsUpElsewhere({ wanted, runtimes, view, ownId }: AgentRoundInput): ReadonlyMap<string, RegistryMachine> {
   const found = new Map<string, RegistryMachine>()
   for (const unit of wanted) {
     if (view.units.get(unit)?.requirements.global !== false || isUp(runtimes, unit)) continue
@@ -139,8 +139,8 @@ function unitsUpElsewhere({ wanted, runtimes, view, ownId }: RoundInput): Readon
 /** Starts that would run an `AtMostOne=true` unit whose cluster-wide lock this machine does not hold yet. */
 function* startsWithoutClaim(
   steps: readonly AgentStep[],
-  { wanted, view, ownId, claimOf }: RoundInput,
-): Iterable<readonly [string, UnitReason]> {
+  { wanted, view, ownId, claimOf }: AgentRoundInput,
+): Iterable<readonly [string, UnitFailureReason]> {
   const starts = steps.filter(isStartOrRestart)
   if (starts.length === 0) return
   const started = startedAlong(view, [...wanted])
@@ -165,7 +165,7 @@ function* startsWithoutClaim(
  * Units whose `MachineOf=` names a unit of this machine, and that are not scheduled here yet. If such a unit is missing
  * at the start of one that `Wants=` it, systemd never starts it later.
  */
-function followersOf({ view, wanted, ownId }: RoundInput): ReadonlySet<string> {
+function followersOf({ view, wanted, ownId }: AgentRoundInput): ReadonlySet<string> {
   const found = new Set<string>()
   for (const { name, machine, targetState, requirements } of view.units.values()) {
     if (requirements.machineOf.length === 0 || machine === ownId) continue
@@ -191,7 +191,7 @@ function startedAlong({ units }: ClusterView, here: readonly string[]): (unit: s
   }
 }
 
-function stillElsewhere(unit: string, other: string, { id, hostName }: RegistryMachine): UnitReason {
+function stillElsewhere(unit: string, other: string, { id, hostName }: RegistryMachine): UnitFailureReason {
   const what = other === unit ? 'it' : `${other}, which it starts,`
   return {
     kind: 'still-elsewhere',

@@ -4,12 +4,12 @@
  */
 
 import type { Clock } from '@cluster/prelude'
-import type { UnitManager, UnitRuntime } from '@cluster/unit-manager'
+import type { UnitManager, UnitRuntimeState } from '@cluster/unit-manager'
 
-export type RuntimeCache = ReturnType<typeof createRuntimeCache>
+export type SystemdStateCache = ReturnType<typeof createSystemdStateCache>
 
 /** @param maxAgeMs the cache expires after this time even without `invalidate` */
-export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Clock, maxAgeMs: number) {
+export function createSystemdStateCache(units: Pick<UnitManager, 'list'>, clock: Clock, maxAgeMs: number) {
   /** The latest query, which may still be in flight. */
   let cached: { readonly atMs: number; readonly runtimes: ReturnType<UnitManager['list']> } | undefined
 
@@ -19,7 +19,7 @@ export function createRuntimeCache(units: Pick<UnitManager, 'list'>, clock: Cloc
      *
      * @throws SystemdError as `UnitManager.list`
      */
-    async list(): Promise<ReadonlyMap<string, UnitRuntime>> {
+    async list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
       const nowMs = clock.monotonicMs()
       if (cached === undefined || nowMs - cached.atMs >= maxAgeMs) cached = { atMs: nowMs, runtimes: units.list() }
       const query = cached

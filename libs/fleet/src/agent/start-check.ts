@@ -2,16 +2,16 @@
  * Decides whether the latest start of a unit has succeeded, so that clients need no timers of their own. systemd's job
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
-import type { UnitReason, UnitStart } from '@cluster/fleet-api'
+import type { UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
 import type { UnitOption } from '@cluster/unit-file'
-import { activityOf, hasEnded } from '@cluster/unit-manager'
+import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
 
 /** The result of a check, and the history that the next check of the same start needs. */
-export type StartCheck = {
+export type StartOutcomeCheck = {
   /** Identifies the start. The check begins again when it changes. */
   readonly key: string
-  readonly start: UnitStart
+  readonly start: UnitStartResult
   /** Monotonic time at which the result may change without an event from systemd. */
   readonly recheckAtMs?: number | undefined
   /** The invocation that was last seen active, and since when. */
@@ -20,7 +20,7 @@ export type StartCheck = {
   readonly firstExitAtMs?: number | undefined
 }
 
-export type StartCheckInput = {
+export type StartOutcomeInput = {
   /** The state that is about to be published. */
   readonly state: UnitState
   readonly options: readonly UnitOption[]
@@ -44,7 +44,7 @@ const minUptimeAfterRestartMs = 3000
 /** A service that keeps restarting for this long has failed, even if systemd gives no reason. */
 const restartLoopMs = 8000
 
-const restartLoop: UnitReason = {
+const restartLoop: UnitFailureReason = {
   kind: 'restarts',
   text: 'it ends in its first moments, and is started again and again',
 }
@@ -54,7 +54,10 @@ const restartLoop: UnitReason = {
  *
  * @returns `undefined` if there is no start: the unit is only loaded, was stopped, or the agent has not got to it yet
  */
-export function checkStart(previous: StartCheck | undefined, input: StartCheckInput): StartCheck | undefined {
+export function checkStartOutcome(
+  previous: StartOutcomeCheck | undefined,
+  input: StartOutcomeInput,
+): StartOutcomeCheck | undefined {
   const { state, isTargetLaunched, launchedHash, startId, hasStepFailed } = input
   const { job, order, reason } = state.report ?? {}
   const isStartFailure = hasStepFailed && job !== undefined && job.kind !== 'stop'
@@ -73,12 +76,12 @@ export function checkStart(previous: StartCheck | undefined, input: StartCheckIn
   return { ...check, start: { status: 'failed', reason: reason ?? before.start.reason ?? check.start.reason } }
 }
 
-const pending: UnitStart = { status: 'pending' }
-const failed: UnitStart = { status: 'failed' }
-const succeeded = (outcome: UnitStart['outcome']): UnitStart => ({ status: 'succeeded', outcome })
+const pending: UnitStartResult = { status: 'pending' }
+const failed: UnitStartResult = { status: 'failed' }
+const succeeded = (outcome: UnitStartResult['outcome']): UnitStartResult => ({ status: 'succeeded', outcome })
 
 /** Judges a start that systemd has not accepted yet. The unit's systemd states still describe an earlier run. */
-function checkRequest(key: string, { state, hasStepFailed }: StartCheckInput): StartCheck | undefined {
+function checkRequest(key: string, { state, hasStepFailed }: StartOutcomeInput): StartOutcomeCheck | undefined {
   const job = state.report?.job
   if (job?.result === 'running') return job.kind === 'stop' ? undefined : { key, start: pending }
   // The agent is about to send the start. Publishing `pending` for that moment would cost a write.
@@ -86,10 +89,10 @@ function checkRequest(key: string, { state, hasStepFailed }: StartCheckInput): S
 }
 
 /** Judges whether a start has succeeded, after systemd has accepted its job. */
-function checkJob(before: StartCheck, input: StartCheckInput): StartCheck | undefined {
+function checkJob(before: StartOutcomeCheck, input: StartOutcomeInput): StartOutcomeCheck | undefined {
   const { loadState, activeState, report: { job, reason, hasEnded: hasRunToEnd } = {} } = input.state
-  const result = (start: UnitStart): StartCheck => ({ ...before, start, recheckAtMs: undefined })
-  const isActive = activityOf(activeState) === 'running'
+  const result = (start: UnitStartResult): StartOutcomeCheck => ({ ...before, start, recheckAtMs: undefined })
+  const isActive = classifyActiveState(activeState) === 'running'
   if (job?.kind === 'stop') return isActive && job.result !== 'running' ? result(succeeded('up')) : undefined
   if (job?.result === 'running') return result(pending)
   if (job?.result === 'skipped') return result(succeeded('skipped'))
@@ -112,7 +115,7 @@ function checkJob(before: StartCheck, input: StartCheckInput): StartCheck | unde
 }
 
 /** The job has failed and systemd has already begun the next run. The reason shows up when that run ends, too. */
-function awaitReason(before: StartCheck, nowMs: number): StartCheck {
+function awaitReason(before: StartOutcomeCheck, nowMs: number): StartOutcomeCheck {
   const { firstExitAtMs = nowMs } = before
   const failAtMs = firstExitAtMs + restartLoopMs
   return nowMs >= failAtMs
@@ -120,7 +123,10 @@ function awaitReason(before: StartCheck, nowMs: number): StartCheck {
     : { ...before, start: pending, firstExitAtMs, recheckAtMs: failAtMs }
 }
 
-function checkUptime({ key, run: earlier, firstExitAtMs: exitAtMs }: StartCheck, input: StartCheckInput): StartCheck {
+function checkUptime(
+  { key, run: earlier, firstExitAtMs: exitAtMs }: StartOutcomeCheck,
+  input: StartOutcomeInput,
+): StartOutcomeCheck {
   const { nowMs } = input
   const invocation = input.state.report?.invocation
   const run = earlier !== undefined && earlier.invocation === invocation ? earlier : { invocation, sinceMs: nowMs }

@@ -9,7 +9,7 @@ import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysOf } from './back-off.ts'
+import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysByUnit } from './back-off.ts'
 import { executeSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { hashAndStateKey } from './observe.ts'
@@ -65,7 +65,7 @@ export function createStepRunner(options: StepRunnerOptions) {
 
   return async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
     const nowMs = clock.monotonicMs()
-    const delays = retryDelaysOf(steps, {
+    const delays = retryDelaysByUnit(steps, {
       remainingMs: (step) =>
         backOffRemainingMs(managed.get(step.unit).backOff, backOffKeyOf(step, hashAndStateKey(view, step.unit)), nowMs),
       reloadRemainingMs: isReloadPending ? backOffRemainingMs(reloadBackOff, 'reload', nowMs) : 0,

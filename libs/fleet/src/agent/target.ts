@@ -1,29 +1,39 @@
 /** Converts the registry's view and systemd's state into the input of `planMachine`. Pure. */
 
-import { type AgentState, type CurrentUnit, type MachineTarget, type Policy, targetUnits } from '@cluster/scheduler'
-import type { UnitRuntime } from '@cluster/unit-manager'
+import {
+  type AgentUnitState,
+  type CurrentUnit,
+  type MachineTargetUnits,
+  type Policy,
+  targetUnits,
+} from '@cluster/scheduler'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { wasTriggerStartRefused } from './unit-dependencies.ts'
-import { hashOf, type Lifecycle, launchedHashOf, type ManagedUnit } from './unit-fsm.ts'
+import { type Lifecycle, type ManagedUnit, unitFileHashAtLaunch, unitFileHashOnDisk } from './unit-fsm.ts'
 
-export type OwnMachineInput = {
+export type LocalMachineIdentity = {
   readonly id: string
   /** The metadata from this machine's configuration. Metadata that is set through the API overrides it. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
 /** Whether a unit may belong on this machine: scheduled here, or global. */
-export const isHereOrGlobal = (unit: RegistryUnit | undefined, ownId: string): boolean =>
+export const isScheduledHereOrGlobal = (unit: RegistryUnit | undefined, ownId: string): boolean =>
   unit !== undefined && (unit.machine === ownId || unit.requirements.global)
 
 /**
  * The units that this machine should have. The ID comes from the machine and not from the registry, so that a vanished
  * machine key does not unload everything (docs/rules/fleet.md trap 1).
  */
-export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineInput, policy: Policy): MachineTarget {
+export function targetUnitsForMachine(
+  view: ClusterView,
+  { id, metadata }: LocalMachineIdentity,
+  policy: Policy,
+): MachineTargetUnits {
   const effective = overlayMetadata(metadata, view.dynamicMetadata.get(id))
-  const units = [...view.units.values()].filter((unit) => isHereOrGlobal(unit, id))
+  const units = [...view.units.values()].filter((unit) => isScheduledHereOrGlobal(unit, id))
   const own = { id, metadata: effective, isRegistered: view.machines.has(id) }
   return targetUnits({ machines: [], units }, own, policy)
 }
@@ -34,9 +44,9 @@ export function machineTargetOf(view: ClusterView, { id, metadata }: OwnMachineI
  *
  * @param hasEnded the target state is `launched`, and the unit has already run to its end
  */
-export function adoptedLifecycle(
+export function lifecycleOfAdoptedUnit(
   unit: string,
-  runtime: UnitRuntime,
+  runtime: UnitRuntimeState,
   { launched, starting }: Pick<Checkpoint, 'launched' | 'starting'>,
   hasEnded: boolean,
 ): Lifecycle {
@@ -54,8 +64,8 @@ export function adoptedLifecycle(
  * The units that systemd has, as input for the planner. An unreadable file keeps its last known hash, so that a read
  * error stops no unit. A unit that systemd refused to start counts as only loaded.
  */
-export function currentUnitsOf(
-  runtimes: ReadonlyMap<string, UnitRuntime>,
+export function currentUnitsFromSystemd(
+  runtimes: ReadonlyMap<string, UnitRuntimeState>,
   managedUnit: (unit: string) => ManagedUnit,
 ): readonly CurrentUnit[] {
   return [...runtimes].map(([name, runtime]) => {
@@ -64,13 +74,13 @@ export function currentUnitsOf(
     return {
       name,
       state: state === 'launched' && wasTriggerStartRefused(name, runtime) ? 'loaded' : state,
-      hash: runtime.hash ?? hashOf(unit),
-      launchedHash: launchedHashOf(unit),
+      hash: runtime.hash ?? unitFileHashOnDisk(unit),
+      launchedHash: unitFileHashAtLaunch(unit),
     }
   })
 }
 
-const agentStates: Readonly<Record<Lifecycle['kind'], AgentState>> = {
+const agentStates: Readonly<Record<Lifecycle['kind'], AgentUnitState>> = {
   absent: 'inactive',
   unlinked: 'inactive',
   loaded: 'loaded',

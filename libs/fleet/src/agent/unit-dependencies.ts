@@ -3,8 +3,8 @@
  * Pure.
  */
 
-import { expandFleetSpecifiers, triggeredBy, type UnitOption } from '@cluster/unit-file'
-import type { UnitRuntime } from '@cluster/unit-manager'
+import { expandFleetSpecifiers, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 
 const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 
@@ -20,7 +20,7 @@ export const isTriggerUnit = (name: string): boolean => triggerTypes.has(typeOf(
  */
 export const wasTriggerStartRefused = (
   name: string,
-  { activeState, job }: Pick<UnitRuntime, 'activeState' | 'job'>,
+  { activeState, job }: Pick<UnitRuntimeState, 'activeState' | 'job'>,
 ): boolean =>
   isTriggerUnit(name) &&
   activeState === 'inactive' &&
@@ -41,7 +41,7 @@ export const installTargetsOf = (name: string, options: readonly UnitOption[]): 
   unitsIn(name, options, 'Install', ['WantedBy', 'RequiredBy', 'UpheldBy'])
 
 const withTriggered = (name: string, options: readonly UnitOption[], keys: readonly string[]): readonly string[] =>
-  unitsIn(name, options, 'Unit', keys).concat(triggeredBy(name, options) ?? [])
+  unitsIn(name, options, 'Unit', keys).concat(triggeredUnitName(name, options) ?? [])
 
 const unitsIn = (name: string, options: readonly UnitOption[], section: string, keys: readonly string[]): string[] =>
   options

@@ -9,11 +9,11 @@
  *     activity    idle ⇄ held      idle ⇄ starting      idle ⇄ unloading
  *     startJob    none ─started→ queued ─start-job-ended, start-job-refused→ finished      stopped, unloaded: back to none
  */
-import type { UnitReason, UnitReport } from '@cluster/fleet-api'
-import type { UnitRuntime } from '@cluster/unit-manager'
+import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import { type BackOff, backOffAfterFailure } from './back-off.ts'
-import { type AgentStep, awaitsFollowerKind, type DueOrder, isStartOrRestart } from './round-plan.ts'
+import { type AgentStep, awaitingMachineOfReason, isStartOrRestart, type PendingUnitCommand } from './round-plan.ts'
 
 /** How far the agent has brought the unit. `hash` is the hash of the file on disk, as last read or written. */
 export type Lifecycle =
@@ -25,10 +25,10 @@ export type Lifecycle =
   | { readonly kind: 'launched'; readonly hash: string | undefined; readonly launchedHash: string }
 
 /** What the agent is doing with the unit right now. */
-export type Activity =
+export type AgentUnitActivity =
   | { readonly kind: 'idle' }
   /** The start is postponed. `followerWaitSinceMs`: since when it has waited for a unit that follows it by `MachineOf=`. */
-  | { readonly kind: 'held'; readonly reason: UnitReason; readonly followerWaitSinceMs: number | undefined }
+  | { readonly kind: 'held'; readonly reason: UnitFailureReason; readonly followerWaitSinceMs: number | undefined }
   /** The current round is about to ask systemd for the start. */
   | { readonly kind: 'starting' }
   /** A slow unload continues in the background. Rounds skip the unit until it ends. */
@@ -38,8 +38,8 @@ export type Activity =
 export type StartJob = { readonly kind: 'none' } | { readonly kind: 'queued' | 'finished'; readonly id: number }
 
 /** A failed load, start, stop or unload. It is reported until the unit's hash, target state or invocation changes. */
-export type StepFailure = Pick<UnitReport, 'job'> & {
-  readonly reason: UnitReason
+export type StepFailure = Pick<AgentUnitReport, 'job'> & {
+  readonly reason: UnitFailureReason
   readonly target: string
   readonly invocation: string | undefined
 }
@@ -47,7 +47,7 @@ export type StepFailure = Pick<UnitReport, 'job'> & {
 /** The state of one unit. Wherever a `target` appears, it is a value of `hashAndStateKey`. */
 export type ManagedUnit = {
   readonly lifecycle: Lifecycle
-  readonly activity: Activity
+  readonly activity: AgentUnitActivity
   readonly startJob: StartJob
   readonly failure?: StepFailure | undefined
   readonly backOff?: BackOff | undefined
@@ -58,7 +58,7 @@ export type ManagedUnit = {
   /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly takenOrder?: string | undefined
   /** An operator's start, stop or restart that is still pending. It is kept here because its key may expire first. */
-  readonly dueOrder?: DueOrder | undefined
+  readonly dueOrder?: PendingUnitCommand | undefined
   /** The fenced `AtMostOne=true` unit may run again, and its dependents were already marked for a restart. */
   readonly isResumed?: true | undefined
 }
@@ -69,14 +69,14 @@ type Retry = { readonly target: string; readonly nowMs: number; readonly jitter:
 type Observed = {
   readonly type: 'observed'
   /** `undefined`: systemd does not have the unit. */
-  readonly runtime: Pick<UnitRuntime, 'invocationId' | 'takenBy'> | undefined
+  readonly runtime: Pick<UnitRuntimeState, 'invocationId' | 'takenBy'> | undefined
   readonly target: string
   /** `here`: scheduled on this machine, or global. */
   readonly placement: 'here' | 'elsewhere' | 'destroyed'
   readonly hasOrders: boolean
 }
 
-type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentStep; readonly reason: UnitReason }
+type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentStep; readonly reason: UnitFailureReason }
 
 /** Everything that can happen to a unit. `order` is the ID of the order that a step carried out. */
 export type UnitEvent =
@@ -89,8 +89,8 @@ export type UnitEvent =
   | { readonly type: 'permit-checked'; readonly isResumed: boolean }
   | { readonly type: 'order-inherited'; readonly order: string }
   // Events from the planning phase of a reconcile round.
-  | { readonly type: 'order-due'; readonly order: DueOrder | undefined }
-  | { readonly type: 'held'; readonly reason: UnitReason; readonly nowMs: number }
+  | { readonly type: 'order-due'; readonly order: PendingUnitCommand | undefined }
+  | { readonly type: 'held'; readonly reason: UnitFailureReason; readonly nowMs: number }
   | { readonly type: 'released' }
   | { readonly type: 'starting' }
   | { readonly type: 'round-ended' }
@@ -110,11 +110,11 @@ export type UnitEvent =
   | StepFailed
 
 const absent: Lifecycle = { kind: 'absent' }
-const idle: Activity = { kind: 'idle' }
+const idle: AgentUnitActivity = { kind: 'idle' }
 const noJob: StartJob = { kind: 'none' }
 
 /** The state of a unit that the agent knows nothing about. */
-export const initialUnit: ManagedUnit = { lifecycle: absent, activity: idle, startJob: noJob }
+export const initialManagedUnit: ManagedUnit = { lifecycle: absent, activity: idle, startJob: noJob }
 
 /** The state after an event. An event that does not apply in the current state leaves it unchanged. */
 export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit =>
@@ -145,7 +145,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'order-due' }, ({ order }) => ({ ...unit, dueOrder: order }))
     .with({ type: 'held' }, ({ reason, nowMs }) => {
       const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
-      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitsFollowerKind ? nowMs : undefined)
+      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitingMachineOfReason ? nowMs : undefined)
       // Waiting for another unit is not a failure of this one, so the back-off ends.
       return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
     })
@@ -159,7 +159,10 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     }))
     .with({ type: 'started' }, ({ jobId, launchedHash, order = unit.takenOrder }) => ({
       ...leave(unit, 'starting'),
-      lifecycle: launchedHash === undefined ? unit.lifecycle : { kind: 'launched', hash: hashOf(unit), launchedHash },
+      lifecycle:
+        launchedHash === undefined
+          ? unit.lifecycle
+          : { kind: 'launched', hash: unitFileHashOnDisk(unit), launchedHash },
       startJob: { kind: 'queued', id: jobId },
       takenOrder: order,
       failure: undefined,
@@ -167,7 +170,8 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'stopped' }, ({ isTargetLaunched, order }) => ({
       ...afterStop(unit),
       // A stop order does not change the target state. The unit stays `launched`, or the planner would start it again.
-      lifecycle: order !== undefined && isTargetLaunched ? unit.lifecycle : { kind: 'loaded', hash: hashOf(unit) },
+      lifecycle:
+        order !== undefined && isTargetLaunched ? unit.lifecycle : { kind: 'loaded', hash: unitFileHashOnDisk(unit) },
       takenOrder: order ?? unit.takenOrder,
     }))
     .with({ type: 'unloaded' }, () => ({ ...afterStop(unit), lifecycle: absent }))
@@ -177,18 +181,18 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .exhaustive()
 
 /** Hash of the unit's file on disk, as last read or written. */
-export const hashOf = ({ lifecycle }: ManagedUnit): string | undefined =>
+export const unitFileHashOnDisk = ({ lifecycle }: ManagedUnit): string | undefined =>
   lifecycle.kind === 'absent' ? undefined : lifecycle.hash
 
 /** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
-export const launchedHashOf = ({ lifecycle }: ManagedUnit): string | undefined =>
+export const unitFileHashAtLaunch = ({ lifecycle }: ManagedUnit): string | undefined =>
   lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
 
 /** The key that a back-off counts failures for. An unload has its own, so that a unit that cannot start leaves at once. */
 export const backOffKeyOf = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 
-const leave = (unit: ManagedUnit, activity: Activity['kind']): ManagedUnit =>
+const leave = (unit: ManagedUnit, activity: AgentUnitActivity['kind']): ManagedUnit =>
   unit.activity.kind === activity ? { ...unit, activity: idle } : unit
 
 const afterLoad = (before: Lifecycle, { hash, hasEndedElsewhere }: Extract<UnitEvent, { type: 'loaded' }>): Lifecycle =>
@@ -237,7 +241,7 @@ function stillApplies(failure: StepFailure, { runtime, target, placement }: Obse
 
 function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
   const { step, reason, target, nowMs, jitter } = failed
-  const job: UnitReport['job'] =
+  const job: AgentUnitReport['job'] =
     step.kind === 'load' ? undefined : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
   const failure = { reason, job, target, invocation: unit.invocation }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }

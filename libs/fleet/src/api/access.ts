@@ -3,13 +3,13 @@
  * the unix socket has all rights. The authorization rules are `fleetRules` in `@cluster/auth`.
  */
 
-import { type FleetAccess, fleetRoleProblem, type Principal, parseAuthorization } from '@cluster/auth'
-import { type HttpRequest, headerOf } from '@cluster/http/portable'
-import { type Clock, textOf } from '@cluster/prelude'
+import { type FleetAccess, type Principal, parseAuthorization, validateFleetRole } from '@cluster/auth'
+import { getHeader, type HttpRequest } from '@cluster/http/portable'
+import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
-import { createLogins, hashPassword, type LoginResult, type Logins, verifyPassword } from './logins.ts'
+import { createLoginLimiter, hashPassword, type LoginLimiter, type LoginResult, verifyPassword } from './logins.ts'
 import { nodeCrypto } from './node-crypto.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -40,7 +40,7 @@ export const agentPrincipal = (machine: string): Principal => ({
 })
 
 /** The reason for refusing a request that exceeds the rights of an agent-only machine, whatever the caller's roles. */
-export const agentOnlyReason = 'this machine is only an agent: run the command on a machine that keeps the store'
+export const agentOnlyDenialMessage = 'this machine is only an agent: run the command on a machine that keeps the store'
 
 /** Identifies the caller from the kind of listener, the client certificate and the `Authorization` header. */
 export async function authenticate(context: ApiContext, request: HttpRequest): Promise<Caller> {
@@ -52,7 +52,7 @@ export async function authenticate(context: ApiContext, request: HttpRequest): P
   const name = role?.holder ?? commonName
   const rules = await context.registry.readAccess(signal)
   if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
-  const given = headerOf(headers, 'Authorization') ?? ''
+  const given = getHeader(headers, 'Authorization') ?? ''
   if (given !== '') return await authenticateByHeader(context, given, peer.address, rules)
   return name === '' ? { kind: 'guest' } : { kind: 'user', name, roles: rules.users.get(name)?.roles ?? [] }
 }
@@ -71,11 +71,11 @@ async function authenticateByHeader(
     if (name !== undefined && user !== undefined) return { kind: 'user', name, roles: user.roles }
     return stranger(logins.refuseToken(address), 'the token is not valid')
   }
-  const name = textOf(basic.user)
+  const name = decodeUtf8ByteString(basic.user)
   const { roles = [], tokenHash, passwordId } = users.get(name) ?? {}
   if (tokenHash === hashOf(basic.password)) return { kind: 'user', name, roles }
   // An agent has no right to read password hashes from the store, so it cannot check a password.
-  if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyReason)
+  if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyDenialMessage)
   const password = Buffer.from(basic.password, 'latin1')
   const login = await logins.tryPassword({ address, user: name, password, passwordId })
   return login === 'right' ? { kind: 'user', name, roles } : stranger(login, 'the user or the password is wrong')
@@ -84,8 +84,8 @@ async function authenticateByHeader(
 const stranger = (login: Exclude<LoginResult, 'right'>, why: string): Caller =>
   login === 'wrong' ? { kind: 'stranger', why } : { kind: 'stranger', why: 'too many failed logins', ...login }
 
-export const createRegistryLogins = (registry: Registry, { monotonicMs }: Clock): Logins =>
-  createLogins({
+export const createRegistryLoginLimiter = (registry: Registry, { monotonicMs }: Clock): LoginLimiter =>
+  createLoginLimiter({
     compare: async ({ password, passwordId }) =>
       verifyPassword(passwordId === undefined ? '' : await registry.readPasswordHash(passwordId), password),
     monotonicMs,
@@ -114,7 +114,7 @@ export const isAccessDenied = (status: number): boolean => [401, 403, 429].inclu
 
 export const principalName = (caller: Principal): string => (caller.kind === 'user' ? caller.name : caller.kind)
 
-export const listAccess: RouteHandler<'accessRules'> = async ({ registry }, { signal }) => {
+export const getAccessRules: RouteHandler<'accessRules'> = async ({ registry }, { signal }) => {
   const { isOn, users } = await registry.readAccess(signal)
   const listed = [...users].sort(([one], [other]) => (one < other ? -1 : 1))
   return {
@@ -128,7 +128,10 @@ export const listAccess: RouteHandler<'accessRules'> = async ({ registry }, { si
   }
 }
 
-export const switchAccess: RouteHandler<'switchAccess'> = async ({ registry }, { input: isOn, noteChange }) => {
+export const setAccessControlEnabled: RouteHandler<'switchAccess'> = async (
+  { registry },
+  { input: isOn, noteChange },
+) => {
   noteChange(isOn ? 'on' : 'off')
   await registry.api.changeAccess((rules) => ({ ...rules, isOn }))
   return undefined
@@ -140,7 +143,7 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   if (roles === undefined && password === undefined && !wantsToken) {
     return errorReply(400, 'expect an object with "roles", "password" or "token"')
   }
-  const problem = roles?.map(fleetRoleProblem).find((each) => each !== undefined)
+  const problem = roles?.map(validateFleetRole).find((each) => each !== undefined)
   if (problem !== undefined) return errorReply(400, problem)
   const token = wantsToken ? nodeCrypto().randomBytes(32).toString('base64url') : undefined
   const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']

@@ -2,19 +2,21 @@
  * The `brake` routes, an extension of fleet's API. The brake stops the engine from moving units after several machines
  * were lost at once.
  */
-import { encodeWarning } from '@cluster/fleet-api/internal'
+import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import type { HttpHeaders } from '@cluster/http/portable'
-import { brakeText } from '@cluster/scheduler'
+import { renderBrakeReason } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { BrakeRecord } from '../registry/codec.ts'
+import type { RescheduleBrakeState } from '../registry/codec.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
-export const getBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) => {
+export const getRescheduleBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) => {
   const view = await readView(1, signal)
-  const brake = activeBrake(view)
+  const brake = activeRescheduleBrake(view)
   const released = view.brakeRelease?.machines ?? []
-  return brake === undefined ? { kind: 'idle', released } : { kind: 'held', released, text: brakeText(brake), ...brake }
+  return brake === undefined
+    ? { kind: 'idle', released }
+    : { kind: 'held', released, text: renderBrakeReason(brake), ...brake }
 }
 
 /**
@@ -22,7 +24,7 @@ export const getBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) 
  */
 export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
   const view = await readView(1, signal)
-  const brake = activeBrake(view)
+  const brake = activeRescheduleBrake(view)
   if (brake === undefined) return errorReply(409, 'the brake does not hold')
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
   await registry.api.releaseBrake(machines)
@@ -33,7 +35,7 @@ export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, rea
  * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
  * engine that has taken over the lease neither obeys nor deletes it.
  */
-export function activeBrake({ brake, machines, units }: ClusterView): BrakeRecord | undefined {
+export function activeRescheduleBrake({ brake, machines, units }: ClusterView): RescheduleBrakeState | undefined {
   const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
   if (away.size === 0) return undefined
   for (const { machine } of units.values()) if (machine !== undefined && away.has(machine)) return brake
@@ -41,7 +43,7 @@ export function activeBrake({ brake, machines, units }: ClusterView): BrakeRecor
 }
 
 /** The `Warning` header of every list response while the brake keeps units from moving off lost machines. */
-export function brakeWarning(view: ClusterView): HttpHeaders {
-  const brake = activeBrake(view)
-  return brake === undefined ? [] : [['Warning', encodeWarning(`the brake holds: ${brakeText(brake)}`)]]
+export function brakeWarningHeader(view: ClusterView): HttpHeaders {
+  const brake = activeRescheduleBrake(view)
+  return brake === undefined ? [] : [['Warning', encodeWarningHeader(`the brake holds: ${renderBrakeReason(brake)}`)]]
 }

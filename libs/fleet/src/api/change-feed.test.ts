@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import type { RegistryChange } from '../observed-cluster.ts'
 import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createChangeFeed } from './change-feed.ts'
 
 const keyspace = createKeyspace('/f')
@@ -30,7 +30,7 @@ it('reports the unit states of a machine as changed when it leaves or returns, a
     },
   ]
   let at = 5
-  const view = () => createViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
+  const view = () => createClusterViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
   const listeners: ((change: RegistryChange) => void)[] = []
   const feed = createChangeFeed({ view, onChange: (listener) => void listeners.push(listener) }, createManualClock())
   const change = (keys: RegistryChange['keys'], resync: boolean): void => {

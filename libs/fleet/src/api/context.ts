@@ -1,6 +1,6 @@
 import type { FleetAccess } from '@cluster/auth'
 import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
-import type { InputOf, ReplyOf, RouteName, Routes } from '@cluster/fleet-api/internal'
+import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/portable'
 import type { Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
@@ -8,7 +8,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { ChangeFeed } from './change-feed.ts'
-import type { Logins } from './logins.ts'
+import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
 
 /** Lists the certificates of machines that joined with a token. */
@@ -32,7 +32,7 @@ export type ApiContext = {
   /** Wall-clock time, in milliseconds since 1970. */
   readonly nowMs: () => number
   readonly events: FleetEvents
-  readonly logins: Logins
+  readonly logins: LoginLimiter
   /** For the `Server` header: `fleetd/VERSION`. */
   readonly version: string
   /** Whether the machine is registered and the store answers. If not, all routes but `pathsServedWithoutStore` give 503. */
@@ -68,8 +68,8 @@ export type RouteCall<Input = unknown> = {
   readonly noteChange: (change: string) => void
 }
 
-type HandlerInput<Of> = Of extends { isOriginal: true; body: unknown } ? undefined : InputOf<Of>
-type HandlerValue<Of> = Of extends { reply: string } ? HttpBody : ReplyOf<Of>
+type HandlerInput<Of> = Of extends { isOriginal: true; body: unknown } ? undefined : RouteInput<Of>
+type HandlerValue<Of> = Of extends { reply: string } ? HttpBody : RouteResponseBody<Of>
 
 /** The results that the handler of a route may return. */
 export type RouteResult<Name extends RouteName> =

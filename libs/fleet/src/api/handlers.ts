@@ -1,17 +1,17 @@
 /** The handler of every route in `@cluster/fleet-api`. The compiler reports a missing one, and checks each reply. */
 import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
-import { deleteUser, listAccess, putUser, switchAccess } from './access.ts'
-import { getBrake, releaseBrake } from './brake.ts'
+import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'
+import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
-import { orderUnit } from './orders.ts'
+import { postUnitCommand } from './orders.ts'
 import { putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
-import { getState, listStates } from './states.ts'
-import { addStoreMember, getStore, removeStoreMember } from './store.ts'
+import { getUnitState, listStates } from './states.ts'
+import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
 import { whatIf } from './what-if.ts'
@@ -22,7 +22,7 @@ export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
   listMachines,
   changeMetadata: patchMachines,
   listStates,
-  getState,
+  getState: getUnitState,
   listUnits,
   getUnit,
   putUnit,
@@ -35,7 +35,7 @@ export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
   openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
   putUnitText,
   why: explainPlacement,
-  order: orderUnit,
+  order: postUnitCommand,
   readLog,
   watch: watchCluster,
   whatIf,
@@ -50,15 +50,15 @@ export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
   async uncordon({ registry }, { name }) {
     await registry.api.setCordon(name, undefined)
   },
-  brake: getBrake,
+  brake: getRescheduleBrake,
   releaseBrake,
   engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),
   certificates: ({ certificates }, { signal }) => certificates?.(signal) ?? [],
-  store: getStore,
+  store: getStoreStatus,
   addStoreMember,
   removeStoreMember,
-  accessRules: listAccess,
-  switchAccess,
+  accessRules: getAccessRules,
+  switchAccess: setAccessControlEnabled,
   putUser,
   deleteUser,
 }

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { createLogins, type LoginResult } from './logins.ts'
+import { createLoginLimiter, type LoginResult } from './logins.ts'
 
 function start() {
   const state = { nowMs: 0, hashes: 0 }
-  const logins = createLogins({
+  const logins = createLoginLimiter({
     monotonicMs: () => state.nowMs,
     compare: async ({ password }) => {
       state.hashes += 1

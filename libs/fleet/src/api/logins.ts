@@ -4,7 +4,7 @@
  * cannot lock the user out.
  */
 
-import { createFailedLogins, rateLimitKeyOf } from '@cluster/auth'
+import { createFailedLoginTracker, rateLimitKeyForAddress } from '@cluster/auth'
 import { nodeCrypto } from './node-crypto.ts'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }
@@ -17,9 +17,9 @@ export type PasswordAttempt = {
   readonly passwordId: string | undefined
 }
 
-export type Logins = ReturnType<typeof createLogins>
+export type LoginLimiter = ReturnType<typeof createLoginLimiter>
 
-export type LoginsOptions = {
+export type LoginLimiterOptions = {
   /** The slow hash comparison. It must take equally long for a user without a password, to prevent user enumeration. */
   readonly compare: (attempt: PasswordAttempt) => Promise<boolean>
   readonly monotonicMs: () => number
@@ -28,8 +28,8 @@ export type LoginsOptions = {
 const waitingMax = 32
 const knownMax = 1024
 
-export function createLogins({ compare, monotonicMs }: LoginsOptions) {
-  const failed = createFailedLogins()
+export function createLoginLimiter({ compare, monotonicMs }: LoginLimiterOptions) {
+  const failed = createFailedLoginTracker()
   const secret = crypto.getRandomValues(new Uint8Array(32))
   /** Cache of verified passwords, as salted digests, by address and password ID. */
   const known = new Map<string, string>()
@@ -48,11 +48,11 @@ export function createLogins({ compare, monotonicMs }: LoginsOptions) {
   return {
     /** Counts a wrong token. A correct token is never throttled, because 256 random bits cannot be guessed. */
     refuseToken(address: string): Exclude<LoginResult, 'right'> {
-      const keys = [`from ${rateLimitKeyOf(address)}`]
+      const keys = [`from ${rateLimitKeyForAddress(address)}`]
       return throttled(keys) ?? wrong(keys)
     },
     async tryPassword(attempt: PasswordAttempt): Promise<LoginResult> {
-      const source = `from ${rateLimitKeyOf(attempt.address)}`
+      const source = `from ${rateLimitKeyForAddress(attempt.address)}`
       const pair = `${source} with ${attempt.passwordId}`
       const keys = [source, `as ${nodeCrypto().hash('sha256', attempt.user)}`]
       const digest = nodeCrypto().hash('sha256', Buffer.concat([secret, attempt.password]))

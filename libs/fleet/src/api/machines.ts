@@ -9,7 +9,7 @@ import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { pagedReply, sortedValues } from './pages.ts'
-import { caseInsensitiveField, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
+import { caseInsensitiveField, goUnmarshalErrorMessage, parseFirstJsonValue, readStringFields } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
 export const listMachines: RouteHandler<'listMachines'> = (context, call) =>
@@ -36,10 +36,11 @@ export type MetadataWrite = { readonly machine: string; readonly name: string; r
 
 /** Parses the body of `PATCH machines`, with the error messages of the original. */
 function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], ErrorReply> {
-  const json = readFirstJson(body)
+  const json = parseFirstJsonValue(body)
   if (!json.ok) return err(errorReply(400, json.error.message))
   const list = json.value ?? []
-  if (!Array.isArray(list)) return err(errorReply(400, unmarshalError(list, 'value of type []api.machineMetadataOp')))
+  if (!Array.isArray(list))
+    return err(errorReply(400, goUnmarshalErrorMessage(list, 'value of type []api.machineMetadataOp')))
   const changes: MetadataWrite[] = []
   for (const item of list) {
     const change = readChange(item ?? {})
@@ -52,7 +53,7 @@ function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], Erro
 const pathForm = /^\/([^/]+)\/metadata\/([A-Za-z0-9_.-]+)$/
 
 function readChange(item: unknown): Result<MetadataWrite, string> {
-  if (!isJsonObject(item)) return err(unmarshalError(item, 'value of type api.machineMetadataOp'))
+  if (!isJsonObject(item)) return err(goUnmarshalErrorMessage(item, 'value of type api.machineMetadataOp'))
   const fields = readStringFields(item, 'machineMetadataOp', ['op', 'path'])
   if (!fields.ok) return fields
   const { op, path } = fields.value

@@ -3,10 +3,10 @@
  * refused, so that the client does not wait for it in vain.
  */
 
-import type { UnitOrder } from '@cluster/fleet-api'
-import type { ClusterView, RegistryOrder, RegistryUnit } from '../registry/cluster-view.ts'
+import type { OneTimeUnitCommand } from '@cluster/fleet-api'
+import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import { isPlausibleOrderTime } from '../registry/stored-value.ts'
+import { isCommandTimePlausible } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, noSuchUnit, requireReadableUnit } from './units.ts'
@@ -14,7 +14,10 @@ import { lookUpUnit, noSuchUnit, requireReadableUnit } from './units.ts'
 /** Limit on compare-and-swap attempts, when other clients start, stop or restart the same unit concurrently. */
 const attemptsMax = 10
 
-export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { name, input, signal, noteChange }) => {
+export const postUnitCommand: RouteHandler<'order'> = async (
+  { registry, nowMs },
+  { name, input, signal, noteChange },
+) => {
   noteChange(input.kind)
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await lookUpUnit(registry, name, signal)
@@ -24,7 +27,7 @@ export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { na
     if (objection !== undefined) return errorReply(409, objection)
     const { kind, machineId: machine } = input
     const id = nextOrderId(name, stored, nowMs())
-    const order: RegistryOrder = { id, kind, machine }
+    const order: RegistryUnitCommand = { id, kind, machine }
     const before = stored.orders.get(name)?.find((other) => other.machine === machine)
     const given = await registry.api.giveOrder(name, order, before, signal)
     if (given.ok) return id
@@ -34,7 +37,7 @@ export const orderUnit: RouteHandler<'order'> = async ({ registry, nowMs }, { na
 
 /** The reason why no agent would carry out this start, stop or restart command; `undefined` if one will. */
 async function whyUndeliverable(
-  { machineId }: UnitOrder,
+  { machineId }: OneTimeUnitCommand,
   unit: RegistryUnit,
   { states, machines }: ClusterView,
   registry: Registry,
@@ -65,6 +68,6 @@ async function whyUndeliverable(
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')
-  const latest = Math.max(0, ...[...given, ...taken].filter((id) => isPlausibleOrderTime(id, nowMs)).map(Number))
+  const latest = Math.max(0, ...[...given, ...taken].filter((id) => isCommandTimePlausible(id, nowMs)).map(Number))
   return String(Math.max(Math.floor(nowMs), latest + 1)).padStart(13, '0')
 }

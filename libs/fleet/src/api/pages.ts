@@ -6,7 +6,7 @@
 import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { brakeWarning } from './brake.ts'
+import { brakeWarningHeader } from './brake.ts'
 import type { ApiContext, RouteCall } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 
@@ -27,7 +27,7 @@ export async function pagedReply<Item, Listed>(
   const view = await readView(page.value, signal)
   const { items, nextPageToken } = pageOf(list(view), page.value, tokenLimit)
   const listed = items.map((item) => convert(item, view))
-  return customReply({ items: listed, nextPageToken }, { headers: brakeWarning(view) })
+  return customReply({ items: listed, nextPageToken }, { headers: brakeWarningHeader(view) })
 }
 
 /** The page number in a query's `nextPageToken`, counted from 1; 1 if there is no token. */

@@ -1,12 +1,12 @@
 /** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
 
-import type { PutOutcome } from '@cluster/fleet-api'
-import { encodeWarning, routes } from '@cluster/fleet-api/internal'
-import { headerOf, readText } from '@cluster/http/portable'
+import type { PutUnitResult } from '@cluster/fleet-api'
+import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
+import { getHeader, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
-import { checkUnit, problemText } from '@cluster/unit-file'
-import { clusterStateOf } from '../registry/cluster-view.ts'
+import { checkUnit, renderUnitProblem } from '@cluster/unit-file'
+import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteCall, RouteHandler } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 import {
@@ -16,7 +16,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeContent } from './units.ts'
+import { authorizeUnitSubmit } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -26,18 +26,18 @@ export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   if (!asked.ok) return asked.error
   const outcome = await writeUnit(context, call, asked.value)
   if (!outcome.ok) return outcome.error
-  if (headerOf(headers, 'Prefer') === 'return=representation') return outcome.value
+  if (getHeader(headers, 'Prefer') === 'return=representation') return outcome.value
   const { kind, warnings } = outcome.value
   return customReply(undefined, {
     status: kind === 'updated' ? 204 : 201,
-    headers: warnings.map((warning) => ['Warning', encodeWarning(warning)]),
+    headers: warnings.map((warning) => ['Warning', encodeWarningHeader(warning)]),
   })
 }
 
 export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) => {
   const { text, targetState } = call.input
   const unit = checkUnit(call.name, [{ path: call.name, text }])
-  if (!unit.ok) return errorReply(400, problemText(unit.error))
+  if (!unit.ok) return errorReply(400, renderUnitProblem(unit.error))
   const { options } = unit.value
   // In a request, no options mean "keep the content".
   if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
@@ -49,7 +49,7 @@ async function writeUnit(
   context: ApiContext,
   call: RouteCall,
   { options, targetState: stateText }: UnitRequest,
-): Promise<Result<PutOutcome, ErrorReply>> {
+): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
   const { name, signal, guard, noteChange } = call
   const stored = await registry.readUnit(name, signal)
@@ -57,7 +57,7 @@ async function writeUnit(
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
   noteChange(state)
 
-  const retarget = async (): Promise<Result<PutOutcome, ErrorReply>> => {
+  const retarget = async (): Promise<Result<PutUnitResult, ErrorReply>> => {
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
@@ -73,7 +73,7 @@ async function writeUnit(
   const { warnings, ...content } = checked.value
   if (storedHash === content.hash) return retarget()
   noteChange(`${state}; content ${content.hash}`)
-  const denial = await authorizeContent(guard, registry, name, content.hash)
+  const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
@@ -85,7 +85,7 @@ async function writeUnit(
     kind: stored === undefined ? 'created' : 'replaced',
     hash: content.hash,
     warningKinds: [...warnings.map(({ kind }) => kind), ...cycles.map(() => 'machine-of-cycle')],
-    warnings: [...warnings.map(problemText), ...cycles],
+    warnings: [...warnings.map(renderUnitProblem), ...cycles],
   })
 }
 
@@ -97,7 +97,7 @@ async function cycleWarnings({ readView }: ApiContext, { name, signal }: RouteCa
   const view = await readView(1, signal)
   const unit = view.units.get(name)
   if (unit === undefined || unit.requirements.machineOf.length === 0) return []
-  return findMachineOfCycles(clusterStateOf(view).units)
+  return findMachineOfCycles(toSchedulerState(view).units)
     .filter((cycle) => cycle.includes(name))
     .map((cycle) => `MachineOf goes round in a circle, no machine can run these units: ${cycle.join(' -> ')}`)
 }

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { caseInsensitiveField, readFirstJson } from './read-json.ts'
+import { caseInsensitiveField, parseFirstJsonValue } from './read-json.ts'
 
 it('reads the first value and ignores the rest', () => {
   fc.assert(
     fc.property(fc.json(), fc.constantFrom('', ' ', ' garbage', '\n{}', ' ]'), (text, rest) => {
-      expect(readFirstJson(`${text}${rest}`)).toEqual({ ok: true, value: JSON.parse(text) })
+      expect(parseFirstJsonValue(`${text}${rest}`)).toEqual({ ok: true, value: JSON.parse(text) })
     }),
   )
 })
@@ -31,7 +31,7 @@ it('never throws, and reads nothing that JSON.parse would not', () => {
   )
   fc.assert(
     fc.property(fc.array(fc.oneof(fragment, fc.string())), (parts) => {
-      const read = readFirstJson(parts.join(''))
+      const read = parseFirstJsonValue(parts.join(''))
       expect(typeof read.ok).toBe('boolean')
     }),
   )
@@ -59,15 +59,17 @@ it.each([
   ['\u2028', "invalid character 'â' looking for beginning of value"],
   ['"\u0001"', "invalid character '\\x01' in string literal"],
   ['\\', "invalid character '\\\\' looking for beginning of value"],
-])('reports for %j: %s', (text, message) => expect(readFirstJson(text)).toEqual({ ok: false, error: { message } }))
+])('reports for %j: %s', (text, message) =>
+  expect(parseFirstJsonValue(text)).toEqual({ ok: false, error: { message } }),
+)
 
 it('replaces a lone surrogate with U+FFFD, as the original does', () => {
   const text = '{"a":["\\udcff","x\\ud800","\\ud83d\\ude00"]}'
-  expect(readFirstJson(text)).toEqual({ ok: true, value: { a: ['\ufffd', 'x\ufffd', '😀'] } })
+  expect(parseFirstJsonValue(text)).toEqual({ ok: true, value: { a: ['\ufffd', 'x\ufffd', '😀'] } })
 })
 
 it('refuses deep nesting without a stack overflow', () => {
-  expect(readFirstJson('['.repeat(100_000))).toEqual({ ok: false, error: { message: 'exceeded max depth' } })
+  expect(parseFirstJsonValue('['.repeat(100_000))).toEqual({ ok: false, error: { message: 'exceeded max depth' } })
 })
 
 it('takes the last field of a name, ignores case, and treats null as absent', () => {

@@ -3,8 +3,8 @@
  * are case-insensitive, and errors have the same text. Source: docs/rules/fleet.md §8.
  */
 
-import { foldGoName, parseFirstGoJson, plainValue } from '@cluster/go-text'
-import { byteStringOf, err, ok, type Result, textOf } from '@cluster/prelude'
+import { foldGoName, goJsonToJsValue, parseFirstGoJson } from '@cluster/go-text'
+import { byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
 
 export type JsonSyntaxError = { readonly message: string }
 
@@ -12,13 +12,13 @@ export type JsonSyntaxError = { readonly message: string }
 const depthMax = 200
 
 /** Parses the first JSON value of a text. Lone surrogates become U+FFFD. */
-export function readFirstJson(text: string): Result<unknown, JsonSyntaxError> {
+export function parseFirstJsonValue(text: string): Result<unknown, JsonSyntaxError> {
   const json = parseFirstGoJson(byteStringOf(text), depthMax)
-  return json.ok ? ok(plainValue(json.value)) : err({ message: textOf(json.error) })
+  return json.ok ? ok(goJsonToJsValue(json.value)) : err({ message: decodeUtf8ByteString(json.error) })
 }
 
 /** Go's message for a JSON value that has the wrong type for its target. */
-export function unmarshalError(value: unknown, target: string): string {
+export function goUnmarshalErrorMessage(value: unknown, target: string): string {
   const type = Array.isArray(value) ? 'array' : typeof value === 'boolean' ? 'bool' : typeof value
   return `json: cannot unmarshal ${type} into Go ${target}`
 }
@@ -38,6 +38,6 @@ export function caseInsensitiveField(object: object, name: string): unknown {
 export function readStringFields<Name extends string>(object: object, struct: string, names: readonly Name[]) {
   const fields = names.map((name) => [name, caseInsensitiveField(object, name) ?? ''] as const)
   const [name, value] = fields.find(([, each]) => typeof each !== 'string') ?? []
-  if (name !== undefined) return err(unmarshalError(value, `struct field ${struct}.${name} of type string`))
+  if (name !== undefined) return err(goUnmarshalErrorMessage(value, `struct field ${struct}.${name} of type string`))
   return ok(Object.fromEntries(fields) as Record<Name, string>)
 }

@@ -43,7 +43,7 @@ export const errorResponse = ({ status, message, headers }: ErrorReply): HttpRes
 })
 
 /** Encodes a handler's result as its route declares. */
-export function responseOf({ reply }: Route, result: unknown): HttpResponse {
+export function encodeRouteResponse({ reply }: Route, result: unknown): HttpResponse {
   if (hasKind<ErrorReply>(result, 'error-reply')) return errorResponse(result)
   const custom = hasKind<CustomReply<unknown>>(result, 'custom-reply') ? result : customReply(result, {})
   const { value, headers = [], status = value === undefined ? 204 : 200 } = custom

@@ -3,8 +3,8 @@
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
 
-import { decide, type FleetAccess, fleetRules } from '@cluster/auth'
-import { decodeWire, encodeWarning, type Right, type Route, routes } from '@cluster/fleet-api/internal'
+import { decide, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decodeWire, encodeWarningHeader, type Route, type RoutePermission, routes } from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import {
   type Handler,
@@ -17,7 +17,7 @@ import {
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import {
   type AuditEntry,
-  agentOnlyReason,
+  agentOnlyDenialMessage,
   agentPrincipal,
   authenticate,
   denialReply,
@@ -27,8 +27,8 @@ import {
 import type { AccessCheck, ApiContext, RouteCall } from './context.ts'
 import { normalizeFieldCase } from './fold-fields.ts'
 import { handlers } from './handlers.ts'
-import { readFirstJson } from './read-json.ts'
-import { errorReply, errorResponse, responseOf } from './reply.ts'
+import { parseFirstJsonValue } from './read-json.ts'
+import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
 
 export type ApiOptions = ApiContext & {
   /** Called for each change, and for each request that is denied. */
@@ -39,7 +39,7 @@ export type ApiOptions = ApiContext & {
 export const pathsServedWithoutStore: readonly string[] = [routes.health.path, routes.store.path]
 
 /** Maps the permission that a route requires, and the `{name}` of its path, to the access that is authorized. */
-const accessOf: Readonly<Record<Right, (name: string) => FleetAccess | undefined>> = {
+const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess | undefined>> = {
   none: () => undefined,
   read: () => ({ action: 'read' }),
   run: (unit) => ({ action: 'run', unit }),
@@ -104,14 +104,14 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
   const caller = await authenticate(options, request)
   let rule = ''
   const guard: AccessCheck = (access) => {
-    const decision = decide(caller, access, fleetRules)
+    const decision = decide(caller, access, fleetAccessRules)
     rule = decision.rule
     if (decision.kind === 'deny') return denialReply(caller, access, rule)
     // On an agent-only machine, refuse early what its certificate may not write: the store might refuse it halfway.
-    if (options.agent === undefined || decide(agentPrincipal(options.agent), access, fleetRules).kind === 'allow')
+    if (options.agent === undefined || decide(agentPrincipal(options.agent), access, fleetAccessRules).kind === 'allow')
       return
-    rule = agentOnlyReason
-    return errorReply(403, agentOnlyReason)
+    rule = agentOnlyDenialMessage
+    return errorReply(403, agentOnlyDenialMessage)
   }
   const denial = guard(needed)
   const response = denial === undefined ? await handle(options, entry, { ...call, guard }) : errorResponse(denial)
@@ -132,7 +132,7 @@ async function handle(context: ApiContext, { route, handler }: Entry, call: Omit
     const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
     const input = name.ok ? await decodeInput(route, call.request) : name
     if (!input.ok) return errorResponse(errorReply(400, input.error))
-    return responseOf(route, await handler(context, { ...call, input: input.value }))
+    return encodeRouteResponse(route, await handler(context, { ...call, input: input.value }))
   } catch (error) {
     return failed(error, call.request, context.events)
   }
@@ -149,7 +149,7 @@ async function decodeInput(
   }
   if (body === undefined || isOriginal === true) return ok(undefined)
   const text = await readText(request.body, { sizeBytesMax: bodyBytesMax })
-  const json = readFirstJson(text.trim() === '' ? '{}' : text)
+  const json = parseFirstJsonValue(text.trim() === '' ? '{}' : text)
   return json.ok ? decodeWire(body, normalizeFieldCase(body, json.value)) : err(json.error.message)
 }
 
@@ -168,7 +168,7 @@ function failed(error: unknown, { method, path }: HttpRequest, events: ApiContex
 function reasonHeader(error: unknown): HttpHeaders {
   if (!isClusterError(error)) return []
   const reason = describeError(error).join('\n')
-  return [['Warning', encodeWarning(error.code.startsWith('kv/') ? `its store: ${reason}` : reason)]]
+  return [['Warning', encodeWarningHeader(error.code.startsWith('kv/') ? `its store: ${reason}` : reason)]]
 }
 
 function redirect({ method, query }: HttpRequest, clean: string): HttpResponse {

@@ -1,7 +1,7 @@
 /** `state` and `state/N`. Source: docs/rules/fleet.md §8. */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { type ClusterView, statesOf } from '../registry/cluster-view.ts'
+import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
 import type { RouteHandler } from './context.ts'
 import { pagedReply } from './pages.ts'
@@ -9,7 +9,9 @@ import { errorReply } from './reply.ts'
 
 /** All states, sorted by unit and then by machine. */
 const allStates = (view: ClusterView): readonly FleetUnitState[] =>
-  [...view.states.keys()].sort().flatMap((name) => statesOf(view, name).map((state) => toFleetUnitState(name, state)))
+  [...view.states.keys()]
+    .sort()
+    .flatMap((name) => unitStatesOnLiveMachines(view, name).map((state) => toFleetUnitState(name, state)))
 
 export const toFleetUnitState = (
   name: string,
@@ -29,7 +31,7 @@ export const listStates: RouteHandler<'listStates'> = ({ registry, readView, tok
 }
 
 /** For a global unit, returns the state on the machine with the smallest ID. */
-export const getState: RouteHandler<'getState'> = async ({ readView }, { name, signal }) => {
+export const getUnitState: RouteHandler<'getState'> = async ({ readView }, { name, signal }) => {
   const view = await readView(1, signal)
   const state = allStates(view).find((each) => each.name === name)
   // The original drops the connection here (trap 14).

@@ -7,7 +7,7 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
-import { createRegistryLogins } from './access.ts'
+import { createRegistryLoginLimiter } from './access.ts'
 import { createApi } from './router.ts'
 
 export type StoreApiOptions = {
@@ -31,7 +31,7 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     policy: defaultPolicy,
     nowMs: clock.nowMs,
     events: { ...createFleetEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
-    logins: createRegistryLogins(registry, clock),
+    logins: createRegistryLoginLimiter(registry, clock),
     version,
     isServing: () => true,
     trouble: () => undefined,

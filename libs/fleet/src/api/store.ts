@@ -1,16 +1,16 @@
 /** The `store` routes, an extension of fleet's API: list, add and remove members of the embedded store. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import { hostOf } from '@cluster/http/portable'
+import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
-import { agentOnlyReason } from './access.ts'
+import { agentOnlyDenialMessage } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
   errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export const getStore: RouteHandler<'store'> = async ({ store, agent }) => {
-  if (agent !== undefined) return errorReply(404, agentOnlyReason)
+export const getStoreStatus: RouteHandler<'store'> = async ({ store, agent }) => {
+  if (agent !== undefined) return errorReply(404, agentOnlyDenialMessage)
   if (store === undefined) return noMembers()
   const members = await store.list()
   return { mayFail: failureTolerance(members), members }
@@ -26,10 +26,10 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
     return errorReply(409, `${peerUrl} keeps the store already`)
   if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
   const { machines } = await registry.readView(signal)
-  const there = [...machines.values()].filter(({ publicIp }) => publicIp === hostOf(peerUrl))
+  const there = [...machines.values()].filter(({ publicIp }) => publicIp === urlHostname(peerUrl))
   if (there.length > 0 && there.every(({ isAgent }) => isAgent)) {
     const remedy = 'paste the line of "fleetctl token create --store" there, which adds it'
-    return errorReply(409, `${hostOf(peerUrl)} has the certificate of an agent: ${remedy}`)
+    return errorReply(409, `${urlHostname(peerUrl)} has the certificate of an agent: ${remedy}`)
   }
   return await replyToChange(store.add(peerUrl))
 }

@@ -10,18 +10,18 @@ import { isTargetState, type TargetState } from '@cluster/scheduler'
 import {
   checkUnit,
   checkUnitName,
+  checkUnitSize,
   parseFleetName,
-  problemText,
   readOptions,
   renderOptions,
-  sizeProblems,
+  renderUnitProblem,
   type UnitOption,
+  type UnitParserDialect,
   type UnitProblem,
-  type UnitRules,
 } from '@cluster/unit-file'
 import type { UnitContent } from '../registry/api-writes.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
-import { caseInsensitiveField, readFirstJson, readStringFields, unmarshalError } from './read-json.ts'
+import { caseInsensitiveField, goUnmarshalErrorMessage, parseFirstJsonValue, readStringFields } from './read-json.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 /** The content and target state that a client asks for. */
@@ -49,16 +49,16 @@ export function checkContentType(headers: HttpHeaders): Result<void, ErrorReply>
  */
 export function readUnitRequest(name: string, body: string): Result<UnitRequest, ErrorReply> {
   const undecodable = (message: string) => err(errorReply(400, `unable to decode body: ${message}`))
-  const json = readFirstJson(body)
+  const json = parseFirstJsonValue(body)
   if (!json.ok) return undecodable(json.error.message)
   const value = json.value ?? {}
-  if (!isJsonObject(value)) return undecodable(unmarshalError(value, 'value of type schema.Unit'))
+  if (!isJsonObject(value)) return undecodable(goUnmarshalErrorMessage(value, 'value of type schema.Unit'))
   const fields = readStringFields(value, 'Unit', ['name', 'desiredState'])
   if (!fields.ok) return undecodable(fields.error)
   const texts = fields.value
   const list = caseInsensitiveField(value, 'options') ?? []
   if (!Array.isArray(list)) {
-    return undecodable(unmarshalError(list, 'struct field Unit.options of type []*schema.UnitOption'))
+    return undecodable(goUnmarshalErrorMessage(list, 'struct field Unit.options of type []*schema.UnitOption'))
   }
   const options: UnitOption[] = []
   for (const [index, item] of list.entries()) {
@@ -71,14 +71,15 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
     return err(errorReply(400, message))
   }
   const checked = checkUnitName(name)
-  if (!checked.ok) return err(errorReply(400, problemText(checked.error)))
+  if (!checked.ok) return err(errorReply(400, renderUnitProblem(checked.error)))
   return ok({ options, targetState: texts.desiredState })
 }
 
 function readOption(item: unknown, index: number): Result<UnitOption, string> {
   // The original panics here and drops the connection (trap 55).
   if (item === null) return err(`options[${index}] is null`)
-  if (!isJsonObject(item)) return err(unmarshalError(item, 'struct field Unit.options of type schema.UnitOption'))
+  if (!isJsonObject(item))
+    return err(goUnmarshalErrorMessage(item, 'struct field Unit.options of type schema.UnitOption'))
   return readStringFields(item, 'UnitOption.options', ['section', 'name', 'value'])
 }
 
@@ -97,7 +98,7 @@ export function validateUnitContent(
   const text = renderOptions(
     options.map((option) => ({ ...option, name: option.name.trim(), value: option.value.trim() })),
   )
-  const [tooLarge] = sizeProblems(name, text)
+  const [tooLarge] = checkUnitSize(name, text)
   if (tooLarge !== undefined) return err(errorReply(413, tooLarge.message))
   const checked = checkUnit(name, [{ path: name, text }])
   const isWhole = checked.ok && firstDifference(grouped(options), checked.value.options) === undefined
@@ -106,14 +107,14 @@ export function validateUnitContent(
     const place = `option ${goQuote(lost.name)} in [${lost.section}]`
     return err(errorReply(400, `${place} cannot be written to a unit file so that it reads the same`))
   }
-  if (!checked.ok) return err(errorReply(400, problemText(checked.error)))
+  if (!checked.ok) return err(errorReply(400, renderUnitProblem(checked.error)))
   const { options: read, hash, warnings } = checked.value
   return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings })
 }
 
 /** The first option that does not survive rendering and parsing, under both our rules and those of the original. */
 function firstLostOption(options: readonly UnitOption[], sent: string): UnitOption | undefined {
-  const lossBy = (rules: UnitRules): UnitOption | 'unreadable' | undefined => {
+  const lossBy = (rules: UnitParserDialect): UnitOption | 'unreadable' | undefined => {
     const read = readOptions(sent, rules)
     return read.ok ? firstDifference(grouped(options), read.value) : 'unreadable'
   }

@@ -3,7 +3,12 @@
 import type { FleetUnit } from '@cluster/fleet-api'
 import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
-import { type ClusterView, currentStateOf, type RegistryUnit, statesOf } from '../registry/cluster-view.ts'
+import {
+  type ClusterView,
+  currentStateOf,
+  type RegistryUnit,
+  unitStatesOnLiveMachines,
+} from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { AccessCheck, RouteHandler } from './context.ts'
 import { pagedReply, sortedValues } from './pages.ts'
@@ -16,7 +21,8 @@ export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist
  * That client is recognised by `alt=json` in its query; other clients see the stop at once.
  */
 function stateFor(query: URLSearchParams | undefined, view: ClusterView, unit: RegistryUnit) {
-  const { activeState, report } = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine) ?? {}
+  const { activeState, report } =
+    unitStatesOnLiveMachines(view, unit.name).find(({ machine }) => machine === unit.machine) ?? {}
   const isStopped = unit.targetState === 'loaded' && activeState === 'inactive' && report?.job?.kind === 'stop'
   return isStopped && query?.has('alt') !== true ? 'loaded' : currentStateOf(view, unit)
 }
@@ -58,7 +64,7 @@ export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, req
 export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard }) => {
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return noSuchUnit()
-  const refusal = await authorizeContent(guard, registry, name, stored.units.get(name)?.hash)
+  const refusal = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
   if (refusal !== undefined) return refusal
   await registry.api.destroyUnit(name, signal)
   return undefined
@@ -68,7 +74,7 @@ export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { nam
  * Checks the `submit` right. A caller with only `run` may still create and destroy instances whose content is that of
  * their template in the cluster.
  */
-export async function authorizeContent(
+export async function authorizeUnitSubmit(
   guard: AccessCheck,
   registry: Registry,
   name: string,

@@ -3,9 +3,9 @@
  * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
  */
 
-import { decide, fleetRules } from '@cluster/auth'
-import { renderEvent, type ServerEvent } from '@cluster/fleet-api/internal'
-import { headerOf } from '@cluster/http/portable'
+import { decide, fleetAccessRules } from '@cluster/auth'
+import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
+import { getHeader } from '@cluster/http/portable'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'
@@ -25,7 +25,7 @@ const reauthorizeEveryMs = 5000
 export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal }) => {
   const { feed, nowMs } = context
   if (feed === undefined) return errorReply(404, '')
-  const after = headerOf(request.headers, 'Last-Event-ID') ?? input.after ?? ''
+  const after = getHeader(request.headers, 'Last-Event-ID') ?? input.after ?? ''
   if (!/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
   let authorizedAtMs = nowMs()
   const mayRead = async (): Promise<boolean> => {
@@ -34,7 +34,7 @@ export const watchCluster: RouteHandler<'watch'> = (context, { input, request, s
     authorizedAtMs = nowMs()
     // If the store is unreachable, keep the stream open: no new events can leak meanwhile.
     const caller = await authenticate(context, request).catch(() => undefined)
-    return caller === undefined || decide(caller, { action: 'read' }, fleetRules).kind === 'allow'
+    return caller === undefined || decide(caller, { action: 'read' }, fleetAccessRules).kind === 'allow'
   }
   const stream = events(feed, after === '' ? undefined : Number(after), mayRead, signal)
   return customReply(stream, { headers: [['Cache-Control', 'no-store']] })
@@ -91,7 +91,7 @@ async function* renderBatch(
     if (at > 0) await yieldToEventLoop()
     const events = all.slice(at, at + batchSize).map((pending, index) => {
       const id = at + index === all.length - 1 ? String(view.revision) : idBefore
-      return renderEvent(eventOf(view, pending), id)
+      return renderServerSentEvent(eventOf(view, pending), id)
     })
     yield events.join('')
   }

@@ -4,13 +4,13 @@ import type { WhatIfQuestion } from '@cluster/fleet-api'
 import {
   type ClusterChange,
   createPlanner,
-  drainMachines,
   explain,
-  loseMachines,
-  plannerAfter,
+  machineDrainChanges,
+  machineLossChanges,
+  plannerAfterChanges,
 } from '@cluster/scheduler'
 import { readRequirements } from '@cluster/unit-file'
-import { type ClusterView, clusterStateOf, type RegistryUnit } from '../registry/cluster-view.ts'
+import { type ClusterView, type RegistryUnit, toSchedulerState } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
@@ -21,9 +21,9 @@ export const whatIf: RouteHandler<'whatIf'> = async ({ readView, policy }, { inp
   const view = await readView(1, signal)
   const { missing, changes } = changesOf(input, view)
   if (missing !== undefined) return errorReply(409, `there is no ${missing}`)
-  const planner = createPlanner(clusterStateOf(view), policy)
+  const planner = createPlanner(toSchedulerState(view), policy)
   const { moves, newlyUnplaced, noLongerUnplaced } = planner.attempt(changes)
-  const after = newlyUnplaced.length === 0 ? planner : plannerAfter(planner, changes)
+  const after = newlyUnplaced.length === 0 ? planner : plannerAfterChanges(planner, changes)
   return {
     moves,
     placed: noLongerUnplaced,
@@ -40,7 +40,8 @@ function changesOf(question: WhatIfQuestion, view: ClusterView) {
     const { remove } = question
     return { missing: remove.find((name) => !view.units.has(name)), changes: removeUnits(remove, view) }
   }
-  const [ids, change] = 'drain' in question ? [question.drain, drainMachines] : [question.lose, loseMachines]
+  const [ids, change] =
+    'drain' in question ? [question.drain, machineDrainChanges] : [question.lose, machineLossChanges]
   return { missing: ids.find((id) => !view.machines.has(id)), changes: change(ids) }
 }
 

@@ -1,10 +1,10 @@
 /** `units/N/why`: an extension of fleet's API. */
-import { explanationOf } from '@cluster/fleet-api/internal'
-import { brakeText, explain } from '@cluster/scheduler'
+import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
+import { explain, renderBrakeReason } from '@cluster/scheduler'
 import { readAtMostOne } from '@cluster/unit-file'
-import { type ClusterView, clusterStateOf, statesOf } from '../registry/cluster-view.ts'
+import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
-import { activeBrake } from './brake.ts'
+import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { noSuchUnit } from './units.ts'
 
@@ -17,8 +17,8 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, sig
     return { unit: name, situation: 'unreadable', summary: lines, lines, machines: [] }
   }
   if (!view.units.has(name)) return noSuchUnit()
-  const held = activeBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
-  const told = explanationOf(explain(clusterStateOf(view, held), name, { policy: context.policy }))
+  const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
+  const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, { policy: context.policy }))
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
   const summary = [...told.summary, ...remarks]
   const lines = [...told.lines, ...remarks, ...stateLines(view, name)]
@@ -27,10 +27,10 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, sig
 
 /** A line of explanation if the reschedule brake keeps this unit on a lost machine; otherwise none. */
 function brakeLines(view: ClusterView, name: string): readonly string[] {
-  const brake = activeBrake(view)
+  const brake = activeRescheduleBrake(view)
   const machine = view.units.get(name)?.machine
   if (brake === undefined || machine === undefined || !brake.lostMachines.includes(machine)) return []
-  return [`the brake holds: ${brakeText(brake)}`]
+  return [`the brake holds: ${renderBrakeReason(brake)}`]
 }
 
 function atMostOneLines({ units }: ClusterView, name: string): readonly string[] {
@@ -41,7 +41,9 @@ function atMostOneLines({ units }: ClusterView, name: string): readonly string[]
 
 /** The problems that agents report for the unit. Each line begins with the machine's ID. */
 const stateLines = (view: ClusterView, name: string): readonly string[] =>
-  statesOf(view, name).flatMap((state) => troubleLines(name, state).map((line) => `${state.machine}: ${line}`))
+  unitStatesOnLiveMachines(view, name).flatMap((state) =>
+    troubleLines(name, state).map((line) => `${state.machine}: ${line}`),
+  )
 
 function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
   const { reason, hasEnded = false } = report ?? {}

@@ -12,7 +12,7 @@ import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryChange } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { encodeAssignment } from '../registry/codec.ts'
+import { encodeMachineAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 
@@ -24,7 +24,7 @@ const writesAtOnce = 16
 const checkEveryMs = 60_000
 
 /** Runs until the signal fires. It sends no request while no machine has `agent_view = slice`. */
-export function runAssignments(context: ControllerContext, signal: AbortSignal): Promise<void> {
+export function runAssignmentWriter(context: ControllerContext, signal: AbortSignal): Promise<void> {
   const { observed, events, clock, random } = context
   const [{ machine }, registry] = [context.here, context.registry.engine]
   const trigger = createTrigger(clock)
@@ -137,6 +137,9 @@ function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): 
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.
   for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
   return new Map(
-    Array.from(slices, ([id, slice]) => [id, encodeAssignment({ machine: machines.get(id) ?? since, units: slice })]),
+    Array.from(slices, ([id, slice]) => [
+      id,
+      encodeMachineAssignment({ machine: machines.get(id) ?? since, units: slice }),
+    ]),
   )
 }

@@ -4,12 +4,12 @@
  */
 
 import type { Revision } from '@cluster/kv'
-import { brakeText } from '@cluster/scheduler'
+import { renderBrakeReason } from '@cluster/scheduler'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type BrakeRecord, encodeBrakeRecord } from '../registry/codec.ts'
+import { encodeRescheduleBrake, type RescheduleBrakeState } from '../registry/codec.ts'
 import type { BrakeVerdict } from './brake-tracker.ts'
-import type { PlacedUnits } from './incremental-plan.ts'
+import type { PlacedUnitCounts } from './incremental-plan.ts'
 
 /** @param onWrite called with the revision of each write */
 export function createBrakeReporter(context: ControllerContext, onWrite: (revision: Revision) => void) {
@@ -22,7 +22,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
         const machines = state.reason.lostMachines
         const isNews = loggedMachines !== machines.join()
         loggedMachines = machines.join()
-        events.brakeHolds({ text: brakeText(state.reason), machines, units: state.reason.wouldMove }, isNews)
+        events.brakeHolds({ text: renderBrakeReason(state.reason), machines, units: state.reason.wouldMove }, isNews)
       } else if (state.kind === 'idle') {
         const how = wasReleased ? 'somebody released it' : 'the machines are back'
         if (loggedMachines !== '') events.brakeEnds({ how })
@@ -30,7 +30,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
       }
     },
     /** Updates `brake/held` and `brake/release`. Call it only on the leader. */
-    async publish(view: ClusterView, { state }: BrakeVerdict, unitsOn: PlacedUnits['on'], signal: AbortSignal) {
+    async publish(view: ClusterView, { state }: BrakeVerdict, unitsOn: PlacedUnitCounts['on'], signal: AbortSignal) {
       if (state.kind !== 'as-before') {
         const sinceMs = view.brake?.sinceMs ?? clock.nowMs()
         const record = state.kind === 'held' ? { ...state.reason, sinceMs } : undefined
@@ -55,5 +55,5 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
   }
 }
 
-const isSameRecord = (one: BrakeRecord | undefined, other: BrakeRecord | undefined): boolean =>
-  (one && encodeBrakeRecord(one)) === (other && encodeBrakeRecord(other))
+const isSameRecord = (one: RescheduleBrakeState | undefined, other: RescheduleBrakeState | undefined): boolean =>
+  (one && encodeRescheduleBrake(one)) === (other && encodeRescheduleBrake(other))

@@ -1,15 +1,15 @@
 import { toRevision } from '@cluster/kv'
-import { type ClusterTask, defaultBrakePolicy } from '@cluster/scheduler'
+import { defaultBrakePolicy, type EngineTask } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { encodeBrakeRelease, encodeMachine } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { type BrakeVerdict, createBrakeTracker } from './brake-tracker.ts'
 
 const keyspace = createKeyspace('/f')
 const all = ['m1', 'm2', 'm3', 'm4', 'm5', 'm6']
 const viewOf = (up: readonly string[], released: readonly string[] = []) =>
-  createViewReader(keyspace).read(
+  createClusterViewReader(keyspace).read(
     [
       ...up.map((id) => ({
         key: keyspace.machine(id),
@@ -38,7 +38,7 @@ function scenario(policy: Parameters<typeof createBrakeTracker>[0] = defaultBrak
       for (const id of all) if (!lost.includes(id)) left.delete(id)
       watch.observe(view, all, nowMs)
       const full = all.filter((id) => !left.has(id))
-      const tasksOf = (id: string): readonly ClusterTask[] =>
+      const tasksOf = (id: string): readonly EngineTask[] =>
         Array.from({ length: 10 }, (_, index) => ({
           kind: 'unschedule' as const,
           unit: `${id}-${index}.service`,

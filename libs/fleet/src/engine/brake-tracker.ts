@@ -6,7 +6,7 @@
  * held machines from the registry. Pure; time is an argument.
  */
 
-import { type BrakePolicy, type BrakeReason, brake, type ClusterTask } from '@cluster/scheduler'
+import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 
 export type BrakeInput = {
@@ -18,7 +18,7 @@ export type BrakeInput = {
   /** Number of units on each machine. */
   readonly unitsOn: ReadonlyMap<string, number>
   /** Plans the tasks as if units could move off every lost machine. Called only when needed. */
-  readonly preview: () => readonly ClusterTask[]
+  readonly preview: () => readonly EngineTask[]
 }
 
 export type BrakeVerdict = {
@@ -45,7 +45,7 @@ const lossesMax = 10_000
 const previewEveryMs = 10_000
 
 /** @param policy `off` disables the brake */
-export function createBrakeTracker(policy: BrakePolicy | 'off') {
+export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
   const up = new Set<string>()
   const lostAtMs = new Map<string, number>()
   let movedAtMs: number[] = []
@@ -59,7 +59,7 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
    * as just lost; otherwise the first machine to return would get all their units.
    */
   let stranded = new Set<string>()
-  let previewed: { readonly tasks: readonly ClusterTask[]; readonly atMs: number } | undefined
+  let previewed: { readonly tasks: readonly EngineTask[]; readonly atMs: number } | undefined
 
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
 
@@ -125,7 +125,7 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
       const tasks = (previewed?.tasks ?? []).filter(
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )
-      const decision = brake(tasks, situation, policy)
+      const decision = applyRescheduleBrake(tasks, situation, policy)
       const allowed = Math.floor(placedUnits * policy.movedShareMax)
       if (decision.kind === 'held' || isStanding) {
         const counts = { wouldMove: unitsLeaving(tasks, view).size, moved: movedAtMs.length, allowed, placedUnits }
@@ -157,5 +157,5 @@ export function createBrakeTracker(policy: BrakePolicy | 'off') {
   }
 }
 
-const unitsLeaving = (tasks: readonly ClusterTask[], { machines }: ClusterView): ReadonlySet<string> =>
+const unitsLeaving = (tasks: readonly EngineTask[], { machines }: ClusterView): ReadonlySet<string> =>
   new Set(tasks.flatMap(({ kind, unit, machine }) => (kind === 'unschedule' && !machines.has(machine) ? [unit] : [])))

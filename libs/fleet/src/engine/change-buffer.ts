@@ -1,7 +1,7 @@
 /** Collects the names of units and machines that have changed between two rounds of the engine. */
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { ChangedNames } from '../registry/view-reader.ts'
+import type { ChangedUnitsAndMachines } from '../registry/view-reader.ts'
 
 export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>) {
   /** `undefined` until the first `take`; nothing is collected before. */
@@ -12,7 +12,7 @@ export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>) 
   })
   return {
     /** Returns the names and empties the buffer. The first call returns all names in the view. */
-    take(view: ClusterView): ChangedNames {
+    take(view: ClusterView): ChangedUnitsAndMachines {
       const told = touched ?? { units: new Set(view.units.keys()), machines: new Set(view.machines.keys()) }
       touched = { units: new Set(), machines: new Set() }
       return told

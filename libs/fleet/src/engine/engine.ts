@@ -6,7 +6,7 @@
 
 import type { Revision } from '@cluster/kv'
 import { createTrigger } from '@cluster/prelude'
-import type { ClusterTask } from '@cluster/scheduler'
+import type { EngineTask } from '@cluster/scheduler'
 import type { Controller, ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -18,7 +18,7 @@ import { createBrakeReporter } from './brake-reporter.ts'
 import { createBrakeTracker } from './brake-tracker.ts'
 import { createChangeBuffer } from './change-buffer.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
-import { createIncrementalPlan, type PlacedUnits } from './incremental-plan.ts'
+import { createIncrementalPlan, type PlacedUnitCounts } from './incremental-plan.ts'
 import { createLeaderElection } from './leader-election.ts'
 
 const textGraceMs = 10 * 60_000
@@ -159,7 +159,7 @@ export function createEngine(context: ControllerContext): Controller {
  * Executes one task as one compare-and-set, and returns its revision. `undefined` means that another writer has changed
  * the unit, so the rest of the plan is based on an outdated view.
  */
-async function executeTask(registry: EngineWrites, { kind, unit, machine }: ClusterTask, signal: AbortSignal) {
+async function executeTask(registry: EngineWrites, { kind, unit, machine }: EngineTask, signal: AbortSignal) {
   const outcome = await registry[kind](unit, machine, signal)
   if (outcome.ok) return outcome.value
   // If the key already has the planned value, an earlier write with an unknown outcome has succeeded.
@@ -168,7 +168,7 @@ async function executeTask(registry: EngineWrites, { kind, unit, machine }: Clus
 }
 
 /** The unregistered machines that still have units, split by whether their loss is confirmed. */
-function absentMachines(context: ControllerContext, view: ClusterView, unitsOn: PlacedUnits['on'], nowMs: number) {
+function absentMachines(context: ControllerContext, view: ClusterView, unitsOn: PlacedUnitCounts['on'], nowMs: number) {
   const { policy, observed, health } = context
   const unconfirmed: string[] = []
   const lost: string[] = []

@@ -1,12 +1,12 @@
 import { toRevision } from '@cluster/kv'
 import { expect, it } from 'vitest'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
 
 const keyspace = createKeyspace('/f')
 const viewOf = (entries: Readonly<Record<string, string>>, revision = 1) =>
-  createViewReader(keyspace).read(
+  createClusterViewReader(keyspace).read(
     Object.entries(entries).map(([key, value]) => ({ key: `/f/${key}`, value, revision: toRevision(revision) })),
     toRevision(revision),
   )

@@ -6,7 +6,7 @@
 import type { Revision } from '@cluster/kv'
 import type { ClusterView, KeyRevision } from '../registry/cluster-view.ts'
 
-export type Garbage =
+export type RegistryGarbage =
   | { readonly kind: 'text'; readonly hash: string; readonly revision: Revision }
   | { readonly kind: 'leftovers'; readonly unit: string; readonly keys: readonly KeyRevision[] }
 
@@ -16,12 +16,15 @@ export function createGarbageCollector(grace: { readonly textGraceMs: number; re
 
   return {
     /** The garbage whose grace period is over. */
-    due(view: ClusterView, nowMs: number): readonly Garbage[] {
+    due(view: ClusterView, nowMs: number): readonly RegistryGarbage[] {
       const before = seenAtMs
       seenAtMs = new Map()
       return [
-        ...Array.from(view.unreferencedTexts, ([hash, revision]): Garbage => ({ kind: 'text', hash, revision })),
-        ...Array.from(view.leftovers, ([unit, { keys }]): Garbage => ({ kind: 'leftovers', unit, keys })),
+        ...Array.from(
+          view.unreferencedTexts,
+          ([hash, revision]): RegistryGarbage => ({ kind: 'text', hash, revision }),
+        ),
+        ...Array.from(view.leftovers, ([unit, { keys }]): RegistryGarbage => ({ kind: 'leftovers', unit, keys })),
       ].filter((garbage) => {
         const id = garbage.kind === 'text' ? `${garbage.hash} ${garbage.revision}` : JSON.stringify(garbage.keys)
         const sinceMs = before.get(id) ?? nowMs

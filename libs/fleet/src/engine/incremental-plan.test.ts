@@ -1,14 +1,14 @@
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
-import { type ClusterTask, defaultPolicy, fleetPolicy, planCluster } from '@cluster/scheduler'
+import { defaultPolicy, type EngineTask, fleetPolicy, planCluster } from '@cluster/scheduler'
 import { hashOptions, readOptions } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeCordon, encodeJobObject, encodeMachine, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
-import { createViewReader } from '../registry/view-reader.ts'
+import { createClusterViewReader } from '../registry/view-reader.ts'
 import { runSync } from '../yielding.ts'
-import { createIncrementalPlan, engineStateOf } from './incremental-plan.ts'
+import { createIncrementalPlan, schedulableClusterState } from './incremental-plan.ts'
 
 const keyspace = createKeyspace('/f')
 const names = ['a@1.service', 'a@2.service', 'b.service', 'c.service', 'd.service', 'e.service']
@@ -70,7 +70,7 @@ describe.each([
       fc.property(fc.array(look, { maxLength: 14 }), (history) => {
         const entries = new Map<Key, KvEntry>()
         const changed = new Set<Key>()
-        const reader = createViewReader(keyspace)
+        const reader = createClusterViewReader(keyspace)
         const held = createIncrementalPlan(policy)
         let revision = 0
         const write = (key: Key, value: string | undefined): void => {
@@ -88,7 +88,7 @@ describe.each([
           held.note(reader.takeChanged())
           if (how === 'led-not') held.forget()
           const mayBeAlive = new Set(away.filter((each) => !view.machines.has(each)))
-          const expected = inOrder(view, planCluster(engineStateOf(view, mayBeAlive), policy).tasks)
+          const expected = inOrder(view, planCluster(schedulableClusterState(view, mayBeAlive), policy).tasks)
           held.look(view)
           expect(inOrder(view, held.preview(mayBeAlive))).toEqual(expected)
           const tasks = runSync(held.plan(mayBeAlive))
@@ -106,7 +106,7 @@ describe.each([
 })
 
 /** Targets of nobody first; what remains is in the order of the plan. */
-const inOrder = ({ leftovers }: ClusterView, tasks: readonly ClusterTask[]): readonly ClusterTask[] => [
+const inOrder = ({ leftovers }: ClusterView, tasks: readonly EngineTask[]): readonly EngineTask[] => [
   ...tasks.filter(({ unit }) => leftovers.has(unit)),
   ...tasks.filter(({ unit }) => !leftovers.has(unit)),
 ]

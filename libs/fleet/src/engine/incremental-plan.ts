@@ -8,31 +8,36 @@ import { assert } from '@cluster/prelude'
 import {
   type ClusterChange,
   type ClusterState,
-  type ClusterTask,
   createPlannerYielding,
+  type EngineTask,
   isNotDrained,
   type Machine,
   type Planner,
   type Policy,
   planCluster,
   type Unit,
-  withoutDrained,
+  withoutDrainedMachines,
 } from '@cluster/scheduler'
-import { type ClusterView, clusterStateOf, orphanTargetsOf, toSchedulerMachine } from '../registry/cluster-view.ts'
+import {
+  type ClusterView,
+  placementsOfMissingUnits,
+  toSchedulerMachine,
+  toSchedulerState,
+} from '../registry/cluster-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
-import type { ChangedNames } from '../registry/view-reader.ts'
-import type { Yielding } from '../yielding.ts'
+import type { ChangedUnitsAndMachines } from '../registry/view-reader.ts'
+import type { YieldingComputation } from '../yielding.ts'
 
 /** How many units are scheduled, according to the registry. */
-export type PlacedUnits = {
+export type PlacedUnitCounts = {
   readonly count: number
   /** Number of units on each machine that has any, whether it is alive or not. */
   readonly on: ReadonlyMap<string, number>
 }
 
 /** The cluster state that the engine plans: the view without drained machines. */
-export const engineStateOf = (view: ClusterView, mayBeAlive: Iterable<string> = []): ClusterState =>
-  withoutDrained(clusterStateOf(view, [...mayBeAlive]))
+export const schedulableClusterState = (view: ClusterView, mayBeAlive: Iterable<string> = []): ClusterState =>
+  withoutDrainedMachines(toSchedulerState(view, [...mayBeAlive]))
 
 /** Creates the engine's incremental plan. The planner is built at the first `plan`. */
 export function createIncrementalPlan(policy: Policy) {
@@ -88,8 +93,8 @@ export function createIncrementalPlan(policy: Policy) {
   }
 
   /** `target` keys of units that no longer exist affect no other unit, so their removal is planned separately. */
-  const orphanTasks = (now: ClusterView): readonly ClusterTask[] => {
-    const orphanTargets = orphanTargetsOf(now)
+  const orphanTasks = (now: ClusterView): readonly EngineTask[] => {
+    const orphanTargets = placementsOfMissingUnits(now)
     return orphanTargets.length === 0 ? [] : planCluster({ machines: [], units: [], orphanTargets }, policy).tasks
   }
 
@@ -100,13 +105,13 @@ export function createIncrementalPlan(policy: Policy) {
 
   return {
     /** Marks units and machines as changed. The caller must report every change before the next `look`. */
-    note({ units, machines }: ChangedNames): void {
+    note({ units, machines }: ChangedUnitsAndMachines): void {
       if (planner === undefined) return
       for (const name of units) dirtyUnits.add(name)
       for (const id of machines) dirtyMachines.add(id)
     },
     /** Takes a new view and counts its placements: only of the changed units, or of all if there is no planner yet. */
-    look(now: ClusterView): PlacedUnits {
+    look(now: ClusterView): PlacedUnitCounts {
       if (planner === undefined) {
         places.clear()
         unitsOn.clear()
@@ -118,11 +123,11 @@ export function createIncrementalPlan(policy: Policy) {
       return { count: places.size, on: unitsOn }
     },
     /** Dry run of `plan`. */
-    preview(mayBeAlive: ReadonlySet<string>): readonly ClusterTask[] {
+    preview(mayBeAlive: ReadonlySet<string>): readonly EngineTask[] {
       const now = lookedAt()
       const tasks =
         planner === undefined
-          ? planCluster(withoutOrphans(engineStateOf(now, mayBeAlive)), policy).tasks
+          ? planCluster(withoutOrphans(schedulableClusterState(now, mayBeAlive)), policy).tasks
           : planner.attempt(changesFor(now, planner, mayBeAlive)).tasks
       return [...orphanTasks(now), ...tasks]
     },
@@ -131,11 +136,11 @@ export function createIncrementalPlan(policy: Policy) {
      * first plan yields, and no other method may be called until it is finished.
      * @param mayBeAlive unregistered machines that keep their units
      */
-    *plan(mayBeAlive: ReadonlySet<string>): Yielding<readonly ClusterTask[]> {
+    *plan(mayBeAlive: ReadonlySet<string>): YieldingComputation<readonly EngineTask[]> {
       const now = lookedAt()
-      let tasks: readonly ClusterTask[]
+      let tasks: readonly EngineTask[]
       if (planner === undefined) {
-        const state = withoutOrphans(engineStateOf(now, mayBeAlive))
+        const state = withoutOrphans(schedulableClusterState(now, mayBeAlive))
         if (state.units.length >= 1000) yield
         planner = yield* createPlannerYielding(state, policy)
         tasks = planner.firstPlan.tasks

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { createMachineLosses } from './machine-losses.ts'
+import { createMachineLossDetector } from './machine-losses.ts'
 
-const losses = () => createMachineLosses({ ttlMs: 6000, deletedGraceMs: 2000 })
+const losses = () => createMachineLossDetector({ ttlMs: 6000, deletedGraceMs: 2000 })
 
 describe('the loss of a machine', () => {
   it('is confirmed at once if its key expired while the store was healthy for a whole TTL', () => {

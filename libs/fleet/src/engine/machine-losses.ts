@@ -6,7 +6,7 @@
  * it is lost after one full TTL with a healthy store, because a live machine registers again within that time. Source:
  * docs/rules/fleet.md trap 5.
  */
-export type MachineLosses = ReturnType<typeof createMachineLosses>
+export type MachineLossDetector = ReturnType<typeof createMachineLossDetector>
 
 export type MachineLoss = {
   readonly how: 'expired' | 'deleted'
@@ -18,7 +18,10 @@ export type MachineLoss = {
  * @param ttlMs how long a machine's key lives without being written
  * @param deletedGraceMs how long a machine may take to write a deleted key again
  */
-export function createMachineLosses({ ttlMs, deletedGraceMs }: Readonly<Record<'ttlMs' | 'deletedGraceMs', number>>) {
+export function createMachineLossDetector({
+  ttlMs,
+  deletedGraceMs,
+}: Readonly<Record<'ttlMs' | 'deletedGraceMs', number>>) {
   const losses = new Map<string, MachineLoss>()
   /**
    * The time from which the expiry or deletion of its key proves a machine lost; `undefined` after a recent store

@@ -3,15 +3,15 @@
  * store as lost, and move their units. So both stores get a very high engine version during the switch, which makes
  * every engine, including fleet's own, stop scheduling.
  */
-import { isBelow, type Key, type Kv, type KvEntry } from '@cluster/kv'
+import { isKeyUnderPrefix, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
 import { forEachLimited } from '../for-each-limited.ts'
-import { decodeAccess, migrationEngineVersion } from '../registry/codec.ts'
+import { decodeAccessRules, migrationEngineVersion } from '../registry/codec.ts'
 import type { Keyspace } from '../registry/keyspace.ts'
 import { planCopy } from './plan-copy.ts'
 
-export type Migration = {
+export type StoreMigrationOptions = {
   readonly from: Kv
   readonly to: Kv
   readonly keyspace: Keyspace
@@ -43,7 +43,7 @@ const passesMax = 10
  * @throws FleetError `fleet/store-in-use` if the target has machines, or keys that are not from an earlier copy
  * @throws FleetError `fleet/migration-failed`; errors of both stores
  */
-export async function copyState(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
+export async function copyState(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<CopyResult> {
   await claimTarget(migration, signal)
   let [written, removed] = [0, 0]
   for (let pass = 0; pass < passesMax; pass++) {
@@ -71,7 +71,7 @@ export async function copyState(migration: Migration, signal?: AbortSignal): Pro
  * the old store's engines are resumed, or the error explains how to do that.
  * @throws as `copyState`
  */
-export async function switchStore(migration: Migration, signal?: AbortSignal): Promise<CopyResult> {
+export async function switchStore(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<CopyResult> {
   const { from, keyspace } = migration
   // Copy most keys while the engines still run, to keep the pause short.
   await copyState(migration, signal)
@@ -89,7 +89,7 @@ export async function switchStore(migration: Migration, signal?: AbortSignal): P
   }
 }
 
-export type FinishResult =
+export type FinishMigrationResult =
   /** `missing`: machines that have units or are still in the old store, and have not registered in the new one. */
   | { readonly kind: 'waits'; readonly missing: readonly string[] }
   /**
@@ -107,10 +107,10 @@ const goneCodes = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'] as const
  * @param isComplete whether machines that are missing are lost, and their units may move
  */
 export async function finishMigration(
-  { from, to, keyspace }: Pick<Migration, 'from' | 'to' | 'keyspace'>,
+  { from, to, keyspace }: Pick<StoreMigrationOptions, 'from' | 'to' | 'keyspace'>,
   isComplete: boolean,
   signal?: AbortSignal,
-): Promise<FinishResult> {
+): Promise<FinishMigrationResult> {
   const after = clusterOf((await to.range(keyspace.prefix, signal)).entries, keyspace)
   const old = await from.range(keyspace.prefix, signal).catch((error: unknown) => {
     if (goneCodes.some((code) => isClusterError(error, code))) return { entries: [] }
@@ -128,10 +128,11 @@ export async function finishMigration(
  * Pauses engines in the target, so that none acts on a partial copy. This also marks the target as a copy that may be
  * overwritten.
  */
-async function claimTarget(migration: Migration, signal?: AbortSignal): Promise<void> {
+async function claimTarget(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<void> {
   const { to, keyspace, prefixes } = migration
   const overlapping = prefixes.find(
-    (one) => one === keyspace.prefix || isBelow(one, keyspace.prefix) || isBelow(keyspace.prefix, one),
+    (one) =>
+      one === keyspace.prefix || isKeyUnderPrefix(one, keyspace.prefix) || isKeyUnderPrefix(keyspace.prefix, one),
   )
   if (overlapping !== undefined) {
     const hint = 'name other prefixes; those of fleet are always copied'
@@ -162,7 +163,10 @@ async function claimTarget(migration: Migration, signal?: AbortSignal): Promise<
  * Writes a probe key to the target and looks for it in the source. Daemons ignore the key and it has a TTL, so a crash
  * here is harmless.
  */
-async function isSameStore({ from, to, keyspace, clock }: Migration, signal?: AbortSignal): Promise<boolean> {
+async function isSameStore(
+  { from, to, keyspace, clock }: StoreMigrationOptions,
+  signal?: AbortSignal,
+): Promise<boolean> {
   const [key, value] = [`${keyspace.prefix}/engine/migration`, String(clock.nowMs())]
   await to.put(key, value, { ttlSeconds: 60, signal })
   const found = await from.get(key, signal)
@@ -170,13 +174,13 @@ async function isSameStore({ from, to, keyspace, clock }: Migration, signal?: Ab
   return found?.value === value
 }
 
-async function compare({ from, to, keyspace, prefixes }: Migration, signal?: AbortSignal) {
+async function compare({ from, to, keyspace, prefixes }: StoreMigrationOptions, signal?: AbortSignal) {
   const read = async (store: Kv, prefix: Key): Promise<readonly KvEntry[]> => {
     const { entries } = await store.range(prefix, signal)
     return prefix === keyspace.prefix ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
   }
   // Copy password hashes only if there are any, because the store's user may not be allowed to read their prefix.
-  const { users } = decodeAccess((await from.get(keyspace.access, signal))?.value)
+  const { users } = decodeAccessRules((await from.get(keyspace.access, signal))?.value)
   const passwords = [...users.values()].some(({ passwordId }) => passwordId !== undefined) ? [keyspace.passwords] : []
   return Promise.all(
     [keyspace.prefix, ...passwords, ...prefixes].map(async (prefix) => {
@@ -193,7 +197,7 @@ function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
 }
 
 /** Waits until the engine lease has expired. A paused engine may finish its plan, but no longer renews the lease. */
-async function engineStandsDown({ from, keyspace, clock }: Migration, signal?: AbortSignal): Promise<void> {
+async function engineStandsDown({ from, keyspace, clock }: StoreMigrationOptions, signal?: AbortSignal): Promise<void> {
   const untilMs = clock.monotonicMs() + 60_000
   for (;;) {
     const lease = await from.get(keyspace.engineLease, signal)

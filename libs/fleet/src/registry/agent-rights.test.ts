@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { type AgentFacts, decideForAgent, type StoreRequest } from '@cluster/auth'
+import { type AgentAuthContext, authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { agentRights } from './agent-rights.ts'
@@ -11,7 +11,7 @@ const stored = new Map([
   ['/f/log/me/mine', '{}'],
   ['/f/log/you/theirs', '{}'],
 ])
-const facts: AgentFacts = {
+const facts: AgentAuthContext = {
   machine: 'me',
   fleet: '/f',
   overlay: '/net',
@@ -66,14 +66,18 @@ it('an agent may what a naive model allows, at the keys of the table and next to
     isConditional: fc.boolean(),
   })
   fc.assert(
-    fc.property(request, (asked) => (decideForAgent(agentRights, asked, facts).kind === 'allow') === mayNaively(asked)),
+    fc.property(
+      request,
+      (asked) => (authorizeAgentRequest(agentRights, asked, facts).kind === 'allow') === mayNaively(asked),
+    ),
     { numRuns: 10_000 },
   )
 })
 
 it.each(['*', '**', '$&', 'you/object', ''])('the machine ID "%s" is no pattern', (machine) => {
   for (const key of ['/f/machines/you/object', '/f/cordon/you', '/f/cordon/ID', '/f/cordon/you/object', '/f/cordon'])
-    expect(decideForAgent(agentRights, { kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind, key).toBe(
-      'deny',
-    )
+    expect(
+      authorizeAgentRequest(agentRights, { kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind,
+      key,
+    ).toBe('deny')
 })

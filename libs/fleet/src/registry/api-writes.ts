@@ -5,8 +5,8 @@
 
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
-import type { RegistryOrder } from './cluster-view.ts'
-import { type AccessRules, type Cordon, decodeAccess, type JobObject, type StoredOrder } from './codec.ts'
+import type { RegistryUnitCommand } from './cluster-view.ts'
+import { type AccessRules, type Cordon, decodeAccessRules, type JobObject, type StoredUnitCommand } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -63,7 +63,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
      * conflict if another order was written to the same key meanwhile.
      * @param before the order that the key is expected to hold
      */
-    giveOrder(unit: string, order: RegistryOrder, before: StoredOrder | undefined, signal?: AbortSignal) {
+    giveOrder(unit: string, order: RegistryUnitCommand, before: StoredUnitCommand | undefined, signal?: AbortSignal) {
       const key = keys.order(unit, order.machine)
       return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     },
@@ -88,7 +88,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       for (;;) {
         const value = (await kv.get(keyspace.access, signal))?.value
         const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)
-        const before = decodeAccess(value)
+        const before = decodeAccessRules(value)
         const after = change(before)
         if (!(await keys.access().put(after, { onlyIf, signal })).ok) continue
         for (const [name, { passwordId: id }] of before.users) {

@@ -6,7 +6,7 @@ import type { Kv, KvEntry } from '@cluster/kv'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
-export type Claim = {
+export type AtMostOneClaim = {
   readonly unit: string
   readonly machine: string
   /** Distinguishes a restarted fleetd from another machine with the same ID. */
@@ -15,30 +15,30 @@ export type Claim = {
   readonly token: string
 }
 
-export type ClaimOutcome =
+export type AtMostOneClaimOutcome =
   | { readonly kind: 'held' }
   /** `machine` is the holder. It is absent if the attempt failed and no holder is known. */
   | { readonly kind: 'taken'; readonly machine?: string }
 
-const textOf = ({ bootId, token }: Claim): string => `${bootId} ${token}`
+const textOf = ({ bootId, token }: AtMostOneClaim): string => `${bootId} ${token}`
 
-export function createClaimWrites(kv: Kv, keyspace: Keyspace) {
+export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'agent')
-  const keyOf = ({ unit, machine }: Claim) => keys.claim(unit, machine)
+  const keyOf = ({ unit, machine }: AtMostOneClaim) => keys.claim(unit, machine)
 
-  const rivalAmong = (entries: readonly KvEntry[], own: Claim): string | undefined =>
+  const rivalAmong = (entries: readonly KvEntry[], own: AtMostOneClaim): string | undefined =>
     entries.flatMap(({ key, value }) => {
       const meaning = keyspace.parse(key)
       if (meaning.kind !== 'claim') return []
       return meaning.machine === own.machine && value.startsWith(`${own.bootId} `) ? [] : [meaning.machine]
     })[0]
 
-  const release = (claim: Claim, signal: AbortSignal) =>
+  const release = (claim: AtMostOneClaim, signal: AbortSignal) =>
     keyOf(claim).delete({ onlyIf: keyOf(claim).holds(textOf(claim)), signal })
 
   return {
     release,
-    async take(claim: Claim, ttlSeconds: number, signal: AbortSignal): Promise<ClaimOutcome> {
+    async take(claim: AtMostOneClaim, ttlSeconds: number, signal: AbortSignal): Promise<AtMostOneClaimOutcome> {
       const before = await kv.range(keyspace.claims(claim.unit), signal)
       const holder = rivalAmong(before.entries, claim)
       if (holder !== undefined) return { kind: 'taken', machine: holder }
@@ -56,7 +56,7 @@ export function createClaimWrites(kv: Kv, keyspace: Keyspace) {
       return { kind: 'taken', machine: rival }
     },
     /** Renews the TTL of the unit's lock key. Resolves to `false` if the key is gone. */
-    renew: async (claim: Claim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> =>
+    renew: async (claim: AtMostOneClaim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> =>
       (await keyOf(claim).refresh(textOf(claim), ttlSeconds, signal)).ok,
   }
 }

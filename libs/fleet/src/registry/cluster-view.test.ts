@@ -1,9 +1,9 @@
 import { toRevision } from '@cluster/kv'
 import { describe, expect, it } from 'vitest'
-import { clusterStateOf, currentStateOf, statesOf } from './cluster-view.ts'
+import { currentStateOf, toSchedulerState, unitStatesOnLiveMachines } from './cluster-view.ts'
 import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from './codec.ts'
 import { createKeyspace } from './keyspace.ts'
-import { createViewReader } from './view-reader.ts'
+import { createClusterViewReader } from './view-reader.ts'
 
 const keyspace = createKeyspace('/f')
 const hash = '8385c9176f09a5ee3bbb88d45c6fc3f0b69d1f52'
@@ -11,7 +11,8 @@ const text = '[Service]\nExecStart=/bin/sleep infinity\n'
 const at = toRevision(1)
 const entriesOf = (values: Readonly<Record<string, string>>) =>
   Object.entries(values).map(([key, value]) => ({ key: `/f/${key}`, value, revision: at }))
-const viewOf = (values: Readonly<Record<string, string>>) => createViewReader(keyspace).read(entriesOf(values), at)
+const viewOf = (values: Readonly<Record<string, string>>) =>
+  createClusterViewReader(keyspace).read(entriesOf(values), at)
 
 const unit = {
   [`unit/${hash}`]: encodeUnitText(text),
@@ -48,7 +49,7 @@ describe('a view', () => {
   it('ignores the states of a lost machine, and of a unit that could not be loaded', () => {
     const said = { 'job/a.service/target': 'm1', 'states/a.service/m1': state, 'job/a.service/job-state': 'm1' }
     const lost = viewOf({ ...unit, ...said })
-    expect(statesOf(lost, 'a.service')).toEqual([])
+    expect(unitStatesOnLiveMachines(lost, 'a.service')).toEqual([])
     const notLoaded = encodeUnitState({
       loadState: 'error',
       activeState: 'inactive',
@@ -77,7 +78,7 @@ describe('a view', () => {
       machine: 'm1',
       problem: `its text ${hash} is missing`,
     })
-    expect(clusterStateOf(view).orphanTargets).toBeUndefined()
+    expect(toSchedulerState(view).orphanTargets).toBeUndefined()
   })
 
   it('lists a unit as unreadable if its object names another unit', () => {
@@ -106,7 +107,7 @@ describe('a view', () => {
   it('lists the leftover keys of a unit that does not exist, with its target', () => {
     const view = viewOf({ 'job/ghost.service/target': 'm1', 'job/ghost.service/job-state': 'm1' })
     expect(view.leftovers.get('ghost.service')).toMatchObject({ machine: 'm1' })
-    expect(clusterStateOf(view).orphanTargets).toEqual([{ unit: 'ghost.service', machine: 'm1' }])
+    expect(toSchedulerState(view).orphanTargets).toEqual([{ unit: 'ghost.service', machine: 'm1' }])
   })
 
   it('reports each damaged value and goes on', () => {

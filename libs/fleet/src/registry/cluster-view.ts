@@ -8,14 +8,14 @@ import type { Key, KvEntry, Revision } from '@cluster/kv'
 import type { ClusterState, Machine, Placement, TargetState, Unit } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import {
-  type BrakeRecord,
   type BrakeRelease,
   type Cordon,
   decodeLease,
-  type EndedRun,
   type EngineLease,
   type MachineObject,
-  type StoredOrder,
+  type RescheduleBrakeState,
+  type StoredUnitCommand,
+  type UnitCompletionRecord,
   type UnitState,
 } from './codec.ts'
 import type { DecodedRecords } from './keys.ts'
@@ -30,11 +30,11 @@ export type RegistryUnit = Unit & {
   /** ID of the unit's previous machine, which has its older logs. */
   readonly cameFrom?: string | undefined
   /** Present if the unit, with its current text, has exited by itself. */
-  readonly ended?: EndedRun | undefined
+  readonly ended?: UnitCompletionRecord | undefined
 }
 
 /** A one-time start, stop or restart command. Without `machine` it is for all machines that have the unit. */
-export type RegistryOrder = StoredOrder & { readonly machine?: string | undefined }
+export type RegistryUnitCommand = StoredUnitCommand & { readonly machine?: string | undefined }
 
 /** A unit whose object or text cannot be decoded. Engine and agent leave it alone until it can. */
 export type UnreadableUnit = { readonly name: string; readonly machine?: string | undefined; readonly problem: string }
@@ -45,14 +45,17 @@ export type RegistryMachine = MachineObject & {
   readonly cordon?: Cordon | undefined
 }
 
-export type RegistryLease = EngineLease & { readonly revision: Revision; readonly ttlSeconds?: number | undefined }
+export type RegistryEngineLease = EngineLease & {
+  readonly revision: Revision
+  readonly ttlSeconds?: number | undefined
+}
 
 /** A key with the revision of its last write. */
 export type KeyRevision = { readonly key: Key; readonly revision: Revision }
 
 type Leftovers = { readonly machine?: string | undefined; readonly keys: readonly KeyRevision[] }
 
-export type RegistryProblem = { readonly key: Key; readonly problem: string }
+export type InvalidRegistryKey = { readonly key: Key; readonly problem: string }
 
 export type ClusterView = {
   readonly revision: Revision
@@ -66,21 +69,21 @@ export type ClusterView = {
   /** The cordon of each machine, also of unregistered ones. */
   readonly cordons: ReadonlyMap<string, Cordon>
   /** Present while the engine keeps units from moving because too many machines were lost at once. */
-  readonly brake?: BrakeRecord | undefined
+  readonly brake?: RescheduleBrakeState | undefined
   /** Present while an operator allows units to move off some lost machines despite the reschedule brake. */
   readonly brakeRelease?: BrakeRelease | undefined
   /** The published unit states, by unit name and then by machine ID. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
   /** The unexpired start, stop and restart commands of each unit, oldest first. */
-  readonly orders: ReadonlyMap<string, readonly RegistryOrder[]>
-  readonly lease?: RegistryLease | undefined
+  readonly orders: ReadonlyMap<string, readonly RegistryUnitCommand[]>
+  readonly lease?: RegistryEngineLease | undefined
   /** 0 if no engine has written its version yet. */
   readonly engineVersion: number
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
   /** The decoded values of the keys that are declared with `isRecord`. */
   readonly records: DecodedRecords
-  readonly problems: readonly RegistryProblem[]
+  readonly problems: readonly InvalidRegistryKey[]
 }
 
 type StatesView = Pick<ClusterView, 'states' | 'machines'>
@@ -98,8 +101,8 @@ export function overlayMetadata(
  * Converts a view into the scheduler's input.
  * @param unconfirmedMachines machines that are not registered but may be alive
  */
-export function clusterStateOf(view: ClusterView, unconfirmedMachines: readonly string[] = []): ClusterState {
-  const orphanTargets = orphanTargetsOf(view)
+export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonly string[] = []): ClusterState {
+  const orphanTargets = placementsOfMissingUnits(view)
   return {
     machines: [...view.machines.values()].map(toSchedulerMachine),
     units: [...view.units.values()],
@@ -117,7 +120,7 @@ export const toSchedulerMachine = ({ id, effectiveMetadata, cordon }: RegistryMa
 })
 
 /** The states of a unit on all registered machines. States from lost machines are ignored. */
-export const statesOf = ({ states, machines }: StatesView, unit: string): readonly UnitState[] =>
+export const unitStatesOnLiveMachines = ({ states, machines }: StatesView, unit: string): readonly UnitState[] =>
   [...(states.get(unit)?.values() ?? [])].filter(({ machine }) => machines.has(machine))
 
 /**
@@ -125,16 +128,16 @@ export const statesOf = ({ states, machines }: StatesView, unit: string): readon
  * for it, not that systemd calls it active. A unit that failed to load is `inactive`.
  */
 export function currentStateOf(view: StatesView, unit: RegistryUnit): TargetState {
-  const state = statesOf(view, unit.name).find(({ machine }) => machine === unit.machine)
+  const state = unitStatesOnLiveMachines(view, unit.name).find(({ machine }) => machine === unit.machine)
   if (state === undefined) return 'inactive'
   if (unit.heartbeat === unit.machine) return 'launched'
   return state.loadState === 'error' ? 'inactive' : 'loaded'
 }
 
 /** The placements in `job/N/target` keys whose unit does not exist. */
-export const orphanTargetsOf = ({ leftovers }: ClusterView): readonly Placement[] =>
+export const placementsOfMissingUnits = ({ leftovers }: ClusterView): readonly Placement[] =>
   [...leftovers].flatMap(([unit, { machine }]) => (machine === undefined ? [] : [{ unit, machine }]))
 
 /** Decodes the entry of the engine lease, if there is one. */
-export const leaseOf = (entry: KvEntry | undefined): RegistryLease | undefined =>
+export const decodeEngineLeaseEntry = (entry: KvEntry | undefined): RegistryEngineLease | undefined =>
   entry && { ...decodeLease(entry.value), revision: entry.revision, ttlSeconds: entry.ttlSeconds }

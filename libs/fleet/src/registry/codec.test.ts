@@ -1,18 +1,18 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  decodeEndedRun,
+  decodeCompletionRecord,
   decodeJobObject,
   decodeLease,
   decodeMachine,
-  decodeOrder,
+  decodeUnitCommand,
   decodeUnitState,
   decodeUnitText,
-  encodeEndedRun,
+  encodeCompletionRecord,
   encodeJobObject,
   encodeLease,
   encodeMachine,
-  encodeOrder,
+  encodeUnitCommand,
   encodeUnitState,
   encodeUnitText,
 } from './codec.ts'
@@ -99,7 +99,7 @@ describe('values are read with tolerance', () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (value) => {
         for (const decode of [decodeJobObject, decodeMachine, decodeUnitState, decodeUnitText]) decode(value)
-        for (const decode of [decodeOrder, decodeEndedRun]) decode(value)
+        for (const decode of [decodeUnitCommand, decodeCompletionRecord]) decode(value)
         expect(typeof decodeLease(value).machine).toBe('string')
       }),
     )
@@ -107,9 +107,9 @@ describe('values are read with tolerance', () => {
 
   it('orders, ends and reports are read back as they were written', () => {
     const order = { id: '1734543068000', kind: 'stop' } as const
-    expect(decodeOrder(encodeOrder(order))).toEqual({ ok: true, value: order })
+    expect(decodeUnitCommand(encodeUnitCommand(order))).toEqual({ ok: true, value: order })
     const ended = { machine: 'm', bootId: 'b', hash, order: order.id }
-    expect(decodeEndedRun(encodeEndedRun(ended))).toEqual({ ok: true, value: ended })
+    expect(decodeCompletionRecord(encodeCompletionRecord(ended))).toEqual({ ok: true, value: ended })
     const state = {
       ...{ loadState: 'loaded', activeState: 'failed', subState: 'failed', machine: 'm', hash },
       report: {

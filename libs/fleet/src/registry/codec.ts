@@ -4,8 +4,8 @@
  * fields. Source: docs/rules/fleet.md §4 "Unit state JSON", "Reading rules", "Old registries".
  */
 
-import type { UnitOrder, UnitReason, UnitReport } from '@cluster/fleet-api'
-import { encodeReport } from '@cluster/fleet-api/internal'
+import type { AgentUnitReport, OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
+import { encodeAgentUnitReport } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { map, ok, type Result } from '@cluster/prelude'
 import type { BrakeReason } from '@cluster/scheduler'
@@ -13,21 +13,21 @@ import { checkUnitName } from '@cluster/unit-file'
 import * as v from 'valibot'
 import {
   absentIfInvalid,
-  anyCaseObject,
-  booleanField,
-  countField,
+  booleanOrFalseSchema,
+  caseInsensitiveObjectSchema,
   type DecodeError,
-  isOrderId,
-  lineField,
-  linesField,
-  metadataField,
-  objectAsMap,
-  parseStored,
+  epochMsSchema,
+  isUnitCommandId,
+  metadataSchema,
+  nonNegativeIntegerSchema,
+  objectAsMapSchema,
+  parseStoredJson,
   registryLimits,
-  reportField,
+  sanitizedLineSchema,
+  sanitizedLinesSchema,
   sanitizeLine,
   sanitizeReport,
-  timeField,
+  unitReportSchema,
 } from './stored-value.ts'
 
 type Decoded<Value> = Result<Value, DecodeError>
@@ -67,10 +67,10 @@ export type UnitState = {
   /** 40 hex digits. */
   readonly hash: string
   /** Absent if the original fleetd wrote the value. */
-  readonly report?: UnitReport | undefined
+  readonly report?: AgentUnitReport | undefined
 }
 
-const leaseSchema = anyCaseObject({ machineId: lineField, version: countField })
+const leaseSchema = caseInsensitiveObjectSchema({ machineId: sanitizedLineSchema, version: nonNegativeIntegerSchema })
 
 /** The holder of the engine lease. Version 0 is from before versions existed, and a newer engine may take it over. */
 export type EngineLease = { readonly machine: string; readonly version: number }
@@ -84,21 +84,21 @@ export type AccessRules = {
 
 const userSchema = v.object({
   /** Role names, as `fleetRules` of `@cluster/auth` defines them. */
-  roles: v.fallback(linesField(), []),
+  roles: v.fallback(sanitizedLinesSchema(), []),
   /** SHA-256 of the user's token, in hex digits. */
   tokenHash: absentIfInvalid(v.string()),
   /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
   passwordId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
 })
-const accessSchema = anyCaseObject({
+const accessSchema = caseInsensitiveObjectSchema({
   on: v.fallback(v.boolean(), true),
-  users: objectAsMap(v.fallback(userSchema, { roles: [] })),
+  users: objectAsMapSchema(v.fallback(userSchema, { roles: [] })),
 })
 
 export type AccessUser = v.InferOutput<typeof userSchema>
 
 /** Encodes the value of `access/rules`. */
-export const encodeAccess = ({ isOn, users }: AccessRules): string =>
+export const encodeAccessRules = ({ isOn, users }: AccessRules): string =>
   renderGoJson({
     on: isOn,
     users: Object.fromEntries(
@@ -109,19 +109,19 @@ export const encodeAccess = ({ isOn, users }: AccessRules): string =>
 /**
  * Decodes the access rules. A missing value means unrestricted access. An invalid one fails closed: no user has a role.
  */
-export function decodeAccess(value: string | undefined): AccessRules {
+export function decodeAccessRules(value: string | undefined): AccessRules {
   if (value === undefined) return { isOn: false, users: new Map() }
-  const rules = parseStored(accessSchema, value)
+  const rules = parseStoredJson(accessSchema, value)
   return rules.ok ? { isOn: rules.value.on, users: rules.value.users } : { isOn: true, users: new Map() }
 }
 
 /** Encodes the value of `unit/HASH`. */
 export const encodeUnitText = (text: string): string => renderGoJson({ Raw: text })
 
-const unitTextSchema = anyCaseObject({ raw: v.string('"Raw" is missing or no text') })
+const unitTextSchema = caseInsensitiveObjectSchema({ raw: v.string('"Raw" is missing or no text') })
 
 export const decodeUnitText = (value: string): Decoded<string> =>
-  map(parseStored(unitTextSchema, value, registryLimits.unitLengthMax), ({ raw }) => raw)
+  map(parseStoredJson(unitTextSchema, value, registryLimits.unitLengthMax), ({ raw }) => raw)
 
 /** Encodes the value of `job/N/object`. */
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
@@ -130,13 +130,13 @@ export const encodeJobObject = ({ name, hash }: JobObject): string =>
 /** A table, because a full read of the registry converts the hash of every unit. */
 const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
 
-const jobObjectSchema = anyCaseObject({
+const jobObjectSchema = caseInsensitiveObjectSchema({
   name: requiredText('"Name" is missing or no text'),
   unitHash: v.custom<number[]>((bytes) => Array.isArray(bytes) && bytes.length === 20 && bytes.every(isByte), notAHash),
 })
 
 export const decodeJobObject = (value: string): Decoded<JobObject> =>
-  map(parseStored(jobObjectSchema, value), ({ name, unitHash }) => ({
+  map(parseStoredJson(jobObjectSchema, value), ({ name, unitHash }) => ({
     name,
     hash: unitHash.map((byte) => hexBytes[byte]).join(''),
   }))
@@ -157,19 +157,19 @@ export const encodeMachine = (machine: MachineObject): string =>
     SeesSlice: machine.seesSlice,
   })
 
-const machineSchema = anyCaseObject({
+const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
-  publicIp: lineField,
-  metadata: metadataField,
-  capabilities: absentIfInvalid(v.object({ DISABLE_ENGINE: booleanField })),
-  version: lineField,
-  hostName: lineField,
+  publicIp: sanitizedLineSchema,
+  metadata: metadataSchema,
+  capabilities: absentIfInvalid(v.object({ DISABLE_ENGINE: booleanOrFalseSchema })),
+  version: sanitizedLineSchema,
+  hostName: sanitizedLineSchema,
   agent: absentIfInvalid(v.literal(true)),
   seesSlice: absentIfInvalid(v.literal(true)),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {
-  const machine = parseStored(machineSchema, value)
+  const machine = parseStoredJson(machineSchema, value)
   if (!machine.ok) return machine
   const { id, publicIp, metadata, capabilities, version, hostName, agent: isAgent, seesSlice } = machine.value
   const engineDisabled = capabilities?.DISABLE_ENGINE === true
@@ -184,41 +184,41 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     subState,
     machineState: { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' },
     unitHash: hash,
-    report: report === undefined ? undefined : encodeReport(sanitizeReport(report)),
+    report: report === undefined ? undefined : encodeAgentUnitReport(sanitizeReport(report)),
   })
 
-const unitStateSchema = anyCaseObject({
-  loadState: lineField,
-  activeState: lineField,
-  subState: lineField,
-  machineState: anyCaseObject({ id: lineField }),
-  unitHash: lineField,
-  report: reportField,
+const unitStateSchema = caseInsensitiveObjectSchema({
+  loadState: sanitizedLineSchema,
+  activeState: sanitizedLineSchema,
+  subState: sanitizedLineSchema,
+  machineState: caseInsensitiveObjectSchema({ id: sanitizedLineSchema }),
+  unitHash: sanitizedLineSchema,
+  report: unitReportSchema,
 })
 
 /** Decodes a unit state. `machine` is `''` if the value names none. */
 export function decodeUnitState(value: string): Decoded<UnitState> {
-  const state = parseStored(unitStateSchema, value)
+  const state = parseStoredJson(unitStateSchema, value)
   if (!state.ok) return state
   const { loadState, activeState, subState, machineState, unitHash, report } = state.value
   return ok({ loadState, activeState, subState, machine: machineState.id, hash: unitHash, report })
 }
 
 /** A one-time start, stop or restart of a unit. Later orders have IDs that sort higher as strings. Not in fleet. */
-export type StoredOrder = Pick<UnitOrder, 'kind'> & { readonly id: string }
+export type StoredUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string }
 
 /** Encodes the value of `job/N/order` and `job/N/order-ID`. */
-export const encodeOrder = ({ id, kind }: StoredOrder): string => renderGoJson({ id, kind })
+export const encodeUnitCommand = ({ id, kind }: StoredUnitCommand): string => renderGoJson({ id, kind })
 
-const orderSchema = anyCaseObject({
-  id: v.custom<string>((id) => typeof id === 'string' && isOrderId(id), '"id" is missing or no time'),
+const orderSchema = caseInsensitiveObjectSchema({
+  id: v.custom<string>((id) => typeof id === 'string' && isUnitCommandId(id), '"id" is missing or no time'),
   kind: v.picklist(['start', 'stop', 'restart'], '"kind" is none of start, stop, restart'),
 })
 
-export const decodeOrder = (value: string): Decoded<StoredOrder> => parseStored(orderSchema, value)
+export const decodeUnitCommand = (value: string): Decoded<StoredUnitCommand> => parseStoredJson(orderSchema, value)
 
 /** Records that a unit has exited by itself, so that it does not run again when it moves. Not in fleet. */
-export type EndedRun = {
+export type UnitCompletionRecord = {
   readonly machine: string
   /**
    * The boot in which it ran. After a reboot it runs again, as with systemd alone. Empty if it ran on another machine.
@@ -227,7 +227,7 @@ export type EndedRun = {
   /** Hash of the text that ran, 40 hex digits. The record does not apply to another text. */
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
-  readonly reason?: UnitReason | undefined
+  readonly reason?: UnitFailureReason | undefined
   /**
    * ID of the last start, stop or restart command that the machine took, so that the next machine does not repeat it.
    */
@@ -235,24 +235,26 @@ export type EndedRun = {
 }
 
 /** Encodes the value of `job/N/ended`. */
-export const encodeEndedRun = ({ machine, bootId, hash, ...report }: EndedRun): string =>
+export const encodeCompletionRecord = ({ machine, bootId, hash, ...report }: UnitCompletionRecord): string =>
   renderGoJson({
     bootId,
     hash,
     machine,
     report:
-      report.reason === undefined && report.order === undefined ? undefined : encodeReport(sanitizeReport(report)),
+      report.reason === undefined && report.order === undefined
+        ? undefined
+        : encodeAgentUnitReport(sanitizeReport(report)),
   })
 
-const endedRunSchema = anyCaseObject({
-  machine: lineField,
-  bootId: lineField,
-  hash: v.pipe(lineField, v.nonEmpty('"hash" is missing or no text')),
-  report: reportField,
+const endedRunSchema = caseInsensitiveObjectSchema({
+  machine: sanitizedLineSchema,
+  bootId: sanitizedLineSchema,
+  hash: v.pipe(sanitizedLineSchema, v.nonEmpty('"hash" is missing or no text')),
+  report: unitReportSchema,
 })
 
-export const decodeEndedRun = (value: string): Decoded<EndedRun> =>
-  map(parseStored(endedRunSchema, value), ({ report, ...run }) => ({
+export const decodeCompletionRecord = (value: string): Decoded<UnitCompletionRecord> =>
+  map(parseStoredJson(endedRunSchema, value), ({ report, ...run }) => ({
     ...run,
     reason: report?.reason,
     order: report?.order,
@@ -270,7 +272,7 @@ export const encodeLease = ({ machine, version }: EngineLease): string =>
 
 /** A value that is no JSON object is the bare machine ID of an engine without a version. */
 export function decodeLease(value: string): EngineLease {
-  const lease = parseStored(leaseSchema, value)
+  const lease = parseStoredJson(leaseSchema, value)
   if (!lease.ok) return { machine: sanitizeLine(value), version: 0 }
   return { machine: lease.value.machineId, version: lease.value.version }
 }
@@ -281,32 +283,33 @@ export type Cordon = { readonly drain: boolean }
 /** Encodes the value of `cordon/ID`. */
 export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
 
-const cordonSchema = anyCaseObject({ drain: booleanField })
+const cordonSchema = caseInsensitiveObjectSchema({ drain: booleanOrFalseSchema })
 
-export const decodeCordon = (value: string): Decoded<Cordon> => parseStored(cordonSchema, value)
+export const decodeCordon = (value: string): Decoded<Cordon> => parseStoredJson(cordonSchema, value)
 
 /**
  * Published while the engine keeps units on lost machines after a mass loss. `sinceMs` is wall-clock time. Not in
  * fleet.
  */
-export type BrakeRecord = BrakeReason & { readonly sinceMs: number }
+export type RescheduleBrakeState = BrakeReason & { readonly sinceMs: number }
 
 /** Encodes the value of `brake/held`. */
-export function encodeBrakeRecord(record: BrakeRecord): string {
+export function encodeRescheduleBrake(record: RescheduleBrakeState): string {
   const { allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove } = record
   return renderGoJson({ allowed, lostMachines, moved, placedUnits, sinceMs, wouldMove })
 }
 
-const brakeRecordSchema = anyCaseObject({
-  lostMachines: linesField('"lostMachines" is not a list of texts'),
-  wouldMove: countField,
-  moved: countField,
-  allowed: countField,
-  placedUnits: countField,
-  sinceMs: timeField,
+const brakeRecordSchema = caseInsensitiveObjectSchema({
+  lostMachines: sanitizedLinesSchema('"lostMachines" is not a list of texts'),
+  wouldMove: nonNegativeIntegerSchema,
+  moved: nonNegativeIntegerSchema,
+  allowed: nonNegativeIntegerSchema,
+  placedUnits: nonNegativeIntegerSchema,
+  sinceMs: epochMsSchema,
 })
 
-export const decodeBrakeRecord = (value: string): Decoded<BrakeRecord> => parseStored(brakeRecordSchema, value)
+export const decodeRescheduleBrake = (value: string): Decoded<RescheduleBrakeState> =>
+  parseStoredJson(brakeRecordSchema, value)
 
 /** An operator's permission to move units off these lost machines despite the brake. Not in fleet. */
 export type BrakeRelease = { readonly machines: readonly string[] }
@@ -314,26 +317,31 @@ export type BrakeRelease = { readonly machines: readonly string[] }
 /** Encodes the value of `brake/release`. */
 export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
 
-const brakeReleaseSchema = anyCaseObject({ machines: linesField('"machines" is not a list of texts') })
+const brakeReleaseSchema = caseInsensitiveObjectSchema({
+  machines: sanitizedLinesSchema('"machines" is not a list of texts'),
+})
 
-export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => parseStored(brakeReleaseSchema, value)
+export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => parseStoredJson(brakeReleaseSchema, value)
 
 /**
  * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is
  * that revision for the machine's own keys. Not in fleet.
  */
-export type Assignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
+export type MachineAssignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
 
 /** Encodes the value of `PREFIX-slices/ID/notice`. */
-export const encodeAssignment = ({ machine, units }: Assignment): string =>
+export const encodeMachineAssignment = ({ machine, units }: MachineAssignment): string =>
   JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
 
 /** Returns `undefined` for an invalid value, which counts as no assignment. */
-export function decodeAssignment(value: string): Assignment | undefined {
-  const assignment = parseStored(assignmentSchema, value, registryLimits.unitLengthMax)
+export function decodeMachineAssignment(value: string): MachineAssignment | undefined {
+  const assignment = parseStoredJson(assignmentSchema, value, registryLimits.unitLengthMax)
   if (!assignment.ok) return undefined
   const { machine, units } = assignment.value
   return { machine, units: new Map([...units].filter(([name]) => checkUnitName(name).ok)) }
 }
 
-const assignmentSchema = anyCaseObject({ machine: countField, units: objectAsMap(countField) })
+const assignmentSchema = caseInsensitiveObjectSchema({
+  machine: nonNegativeIntegerSchema,
+  units: objectAsMapSchema(nonNegativeIntegerSchema),
+})

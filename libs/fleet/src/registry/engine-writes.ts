@@ -4,7 +4,7 @@
  */
 import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
 import { brakeReleaseTtlSeconds } from './api-writes.ts'
-import { type KeyRevision, leaseOf } from './cluster-view.ts'
+import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import { type BrakeRelease, engineVersion } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -31,7 +31,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       return taken
     },
 
-    readLease: async (signal?: AbortSignal) => leaseOf(await kv.get(keyspace.engineLease, signal)),
+    readLease: async (signal?: AbortSignal) => decodeEngineLeaseEntry(await kv.get(keyspace.engineLease, signal)),
     /** Takes or renews the lease if its revision is still `before`, or if it is absent for `undefined`. */
     takeLease: (machine: string, ttlSeconds: number, before: Revision | undefined, signal?: AbortSignal) =>
       keys.engineLease().put({ machine, version: engineVersion }, { onlyIf: atRevision(before), ttlSeconds, signal }),

@@ -9,7 +9,6 @@ import {
   createMirror,
   type FollowOptions,
   type FollowUpdate,
-  type FollowView,
   follow,
   isKvError,
   type Key,
@@ -17,13 +16,14 @@ import {
   type KvEntry,
   KvError,
   type KvSnapshot,
+  type PrefixView,
   toRevision,
 } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
-import { decodeAssignment, decodeJobObject } from './codec.ts'
+import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
 
-export type SliceOptions = FollowOptions & {
+export type FollowMachineKeysOptions = FollowOptions & {
   readonly machine: string
   /** Names of the units that the machine has. */
   readonly loadedUnits: () => Promise<Iterable<string>>
@@ -39,7 +39,11 @@ const retryMs = 1000
 /**
  * Like `follow` of `@cluster/kv`, for only the keys of one machine. Units are read separately, so revisions may mix.
  */
-export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOptions): AsyncGenerator<FollowUpdate> {
+export async function* followMachineKeys(
+  kv: Kv,
+  keyspace: Keyspace,
+  options: FollowMachineKeysOptions,
+): AsyncGenerator<FollowUpdate> {
   const { machine, signal, clock, random } = options
   const slice = createSliceReader(kv, keyspace, options)
   const jittered = (ms: number): number => ms * (0.5 + random.next() / 2)
@@ -75,7 +79,7 @@ export async function* followSlice(kv: Kv, keyspace: Keyspace, options: SliceOpt
   }
 }
 
-function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, signal }: SliceOptions) {
+function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, signal }: FollowMachineKeysOptions) {
   const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
   const units = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
@@ -108,10 +112,10 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
      * a
      * time, because a thousand machines may do so at once.
      */
-    async read(update: FollowView): Promise<FollowView> {
+    async read(update: PrefixView): Promise<PrefixView> {
       const isRewound = update.resync && update.revision < mirror.revision()
       if (isRewound) units.clear()
-      const assignment = decodeAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
+      const assignment = decodeMachineAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
       const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
         part !== undefined && part.revision >= from
       const names = new Set([...(assignment?.units.keys() ?? []), ...assigned, ...(await loadedUnits())])

@@ -1,24 +1,28 @@
 /** Typed reads and writes of the keys that `keys.ts` declares: `keys.cordon(machine).put({ drain: true })`. */
 
 import type { Kv, Precondition } from '@cluster/kv'
-import { compileKey, type PathArgs } from './key-path.ts'
-import { type Codec, type KeyValueOf, type KeyWriter, keyDeclarations, type RegistryKeys } from './keys.ts'
+import { compileKeyTemplate, type PathArgs } from './key-path.ts'
+import { type Codec, type KeyValueOf, type KeyWriterRole, keyDeclarations, type RegistryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 
 type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 
 /** Typed accessors for the registry keys that one part of fleetd (API, engine or agent) may write. */
-export type KeyClient<Writer extends KeyWriter> = {
+export type KeyClient<Writer extends KeyWriterRole> = {
   readonly [Name in keyof RegistryKeys as Writer extends RegistryKeys[Name]['writers'][number] ? Name : never]: (
     ...args: PathArgs<RegistryKeys[Name]['path']>
   ) => KeyHandle<KeyValueOf<Name>>
 }
 
 /** Creates typed accessors for the registry keys that one part of fleetd (API, engine or agent) may write. */
-export function createKeyClient<Writer extends KeyWriter>(kv: Kv, { prefix }: Keyspace, by: Writer): KeyClient<Writer> {
+export function createKeyClient<Writer extends KeyWriterRole>(
+  kv: Kv,
+  { prefix }: Keyspace,
+  by: Writer,
+): KeyClient<Writer> {
   const own = keyDeclarations.filter(([, { writers }]) => writers.includes(by))
   const handles = own.map(([name, { path, codec }]) => {
-    const keyOf = compileKey(prefix, path)
+    const keyOf = compileKeyTemplate(prefix, path)
     // `KeyClient` takes each key's value type from the same declaration as this codec.
     return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec as Codec<never>)]
   })

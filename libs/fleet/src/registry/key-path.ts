@@ -25,7 +25,7 @@ const variantsOf = (path: string): readonly [short: string, long: string] => [
 ]
 
 /** Compiles a template into a function from the placeholders' values to the key. */
-export function compileKey(prefix: Key, path: string): (...args: readonly (string | undefined)[]) => Key {
+export function compileKeyTemplate(prefix: Key, path: string): (...args: readonly (string | undefined)[]) => Key {
   const root = prefix === '/' && path.startsWith('/') ? '' : prefix
   const [short = [], long = []] = variantsOf(path).map((variant) => variant.split(/\{\w+\}/))
   return (...args) => {
@@ -37,7 +37,7 @@ export function compileKey(prefix: Key, path: string): (...args: readonly (strin
 }
 
 /** Compiles a template below the prefix into a function from a key's segments to the placeholders' values, if it matches. */
-export function compileMatcher(path: string): (segments: readonly string[]) => Record<string, string> | undefined {
+export function compileKeyMatcher(path: string): (segments: readonly string[]) => Record<string, string> | undefined {
   const variants = [...new Set(variantsOf(path))].map((variant) =>
     variant
       .slice(1)

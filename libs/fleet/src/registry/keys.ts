@@ -4,16 +4,16 @@
  * the store (`agent-rights.ts`), which changes wake a controller, and `ClusterView.records`.
  */
 
-import type { AgentFacts, AgentRight } from '@cluster/auth'
+import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as codec from './codec.ts'
-import { compileKey } from './key-path.ts'
+import { compileKeyTemplate } from './key-path.ts'
 import type { DecodeError } from './stored-value.ts'
 
 /** The part of fleetd that writes a key. */
-export type KeyWriter = 'api' | 'engine' | 'agent'
+export type KeyWriterRole = 'api' | 'engine' | 'agent'
 /** A loop that runs a round when a key changes. */
-export type KeyWatcher =
+export type KeyWatcherRole =
   | 'engine'
   /** The agent of the machine that the key's unit belongs on or, if it names no unit, of the machine that it names. */
   | 'agent'
@@ -36,10 +36,10 @@ export type KeyDeclaration = {
   readonly path: string
   readonly codec: { readonly encode: (value: never) => string; readonly decode: Codec<unknown>['decode'] }
   /** Checked by the compiler: `createKeyClient` offers each writer only its own keys. */
-  readonly writers: readonly KeyWriter[]
+  readonly writers: readonly KeyWriterRole[]
   /** Checked by the store, for machines with an agent's certificate; `{machine}` must be their own. Absent: read-only. */
-  readonly agentMay?: Omit<AgentRight, 'key' | 'read'>
-  readonly wakes?: readonly KeyWatcher[]
+  readonly agentMay?: Omit<AgentStorePermission, 'key' | 'read'>
+  readonly wakes?: readonly KeyWatcherRole[]
   /** Keeps the decoded values in `ClusterView.records`. Units, machines and states have views of their own. */
   readonly isRecord?: true
 }
@@ -52,7 +52,7 @@ const ttlSecondsMax = 300
 /** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
 const claimSecondsMax = 3600
 
-type Put = Parameters<NonNullable<AgentRight['put']>>[0]
+type Put = Parameters<NonNullable<AgentStorePermission['put']>>[0]
 const always = (): boolean => true
 const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
 const expires = (put: Put): boolean => expiresWithin(put, ttlSecondsMax)
@@ -112,7 +112,7 @@ export const registryKeys = {
   order: {
     kind: 'order',
     path: '/job/{unit}/order[-{machine}]',
-    codec: { encode: codec.encodeOrder, decode: codec.decodeOrder },
+    codec: { encode: codec.encodeUnitCommand, decode: codec.decodeUnitCommand },
     writers: ['api'],
     wakes: ['agent', 'assignments'],
   },
@@ -143,7 +143,7 @@ export const registryKeys = {
   ended: {
     kind: 'ended',
     path: '/job/{unit}/ended',
-    codec: { encode: codec.encodeEndedRun, decode: codec.decodeEndedRun },
+    codec: { encode: codec.encodeCompletionRecord, decode: codec.decodeCompletionRecord },
     writers: ['agent', 'api'],
     agentMay: { put: isPlacedHere, delete: isPlacedHere, only: 'for a unit that is placed on it' },
     wakes: ['assignments'],
@@ -189,7 +189,7 @@ export const registryKeys = {
   brake: {
     kind: 'brake',
     path: '/brake/held',
-    codec: { encode: codec.encodeBrakeRecord, decode: codec.decodeBrakeRecord },
+    codec: { encode: codec.encodeRescheduleBrake, decode: codec.decodeRescheduleBrake },
     writers: ['engine'],
     wakes: ['engine'],
     isRecord: true,
@@ -206,7 +206,7 @@ export const registryKeys = {
   access: {
     kind: 'access',
     path: '/access/rules',
-    codec: { encode: codec.encodeAccess, decode: (text) => ok(codec.decodeAccess(text)) },
+    codec: { encode: codec.encodeAccessRules, decode: (text) => ok(codec.decodeAccessRules(text)) },
     writers: ['api'],
   },
   /** A password hash. It is outside the registry's prefix, because agents can read everything below that. */
@@ -274,7 +274,7 @@ export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])
 const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
 
 /** Whether a change to this kind of registry key triggers a reconcile round of the given loop. */
-export const keyWakesWatcher = ({ kind }: { readonly kind: string }, watcher: KeyWatcher): boolean =>
+export const keyWakesWatcher = ({ kind }: { readonly kind: string }, watcher: KeyWatcherRole): boolean =>
   watchersByKind.get(kind)?.includes(watcher) === true
 
 /** A version of more than three digits is refused: it would lock every engine out for good. */
@@ -284,19 +284,19 @@ function decodeEngineVersion(text: string): Result<number, DecodeError> {
 }
 
 function storedValue(
-  { fleet, valueAt }: AgentFacts,
+  { fleet, valueAt }: AgentAuthContext,
   name: 'jobObject' | 'target' | 'logQuestion',
   ...args: readonly string[]
 ): string | undefined {
-  return valueAt(compileKey(fleet, registryKeys[name].path)(...args))
+  return valueAt(compileKeyTemplate(fleet, registryKeys[name].path)(...args))
 }
 
-function isPlacedHere(_request: unknown, facts: AgentFacts, unit: string): boolean {
+function isPlacedHere(_request: unknown, facts: AgentAuthContext, unit: string): boolean {
   return storedValue(facts, 'target', unit) === facts.machine
 }
 
 /** A global unit has no target, and may run on every machine. */
-function mayRunHere(facts: AgentFacts, unit: string): boolean {
+function mayRunHere(facts: AgentAuthContext, unit: string): boolean {
   const target = storedValue(facts, 'target', unit) ?? facts.machine
   return target === facts.machine && storedValue(facts, 'jobObject', unit) !== undefined
 }

@@ -2,7 +2,7 @@
 
 import type { Key } from '@cluster/kv'
 import { defaultPrefix } from './default-prefix.ts'
-import { compileKey, compileMatcher, type PathArgs, type PathParams } from './key-path.ts'
+import { compileKeyMatcher, compileKeyTemplate, type PathArgs, type PathParams } from './key-path.ts'
 import { keyDeclarations, type RegistryKeys, registryDirectories, registryKeys } from './keys.ts'
 import { isValidKeySegment } from './stored-value.ts'
 
@@ -39,7 +39,7 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
     .join('/')}`
   const root = prefix === '/' ? '/' : `${prefix}/`
   const keys = Object.entries({ ...registryKeys, ...registryDirectories }).map(([name, { path }]) => {
-    const keyOf = compileKey(prefix, path)
+    const keyOf = compileKeyTemplate(prefix, path)
     return [name, path.includes('{') ? keyOf : keyOf()]
   })
   const parse = (key: Key): ParsedKey => (key.startsWith(root) ? parseKey(key.slice(root.length).split('/')) : unknown)
@@ -49,10 +49,10 @@ export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
 const unknown: ParsedKey = { kind: 'unknown' }
 
 /** Grouped by the first segment of the path, because a full read of the registry parses every key. */
-const matchers = new Map<string, { readonly kind: string; readonly match: ReturnType<typeof compileMatcher> }[]>()
+const matchers = new Map<string, { readonly kind: string; readonly match: ReturnType<typeof compileKeyMatcher> }[]>()
 for (const [, { kind, path }] of keyDeclarations) {
   const [beside, top = ''] = path.split('/')
-  if (beside === '') matchers.set(top, [...(matchers.get(top) ?? []), { kind, match: compileMatcher(path) }])
+  if (beside === '') matchers.set(top, [...(matchers.get(top) ?? []), { kind, match: compileKeyMatcher(path) }])
 }
 
 function parseKey(segments: readonly string[]): ParsedKey {

@@ -6,12 +6,12 @@ import type { Kv, KvEntry } from '@cluster/kv'
 import { runYielding } from '../yielding.ts'
 import { createAgentWrites } from './agent-writes.ts'
 import { createApiWrites } from './api-writes.ts'
-import { createClaimWrites } from './claim-writes.ts'
+import { createAtMostOneClaimWrites } from './claim-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { type AccessRules, decodeAccess, decodeJobObject } from './codec.ts'
+import { type AccessRules, decodeAccessRules, decodeJobObject } from './codec.ts'
 import { createEngineWrites } from './engine-writes.ts'
 import type { Keyspace } from './keyspace.ts'
-import { createViewReader } from './view-reader.ts'
+import { createClusterViewReader } from './view-reader.ts'
 
 /** All methods throw the KvErrors of the store. */
 export type Registry = ReturnType<typeof createRegistry>
@@ -22,7 +22,7 @@ const machineReadsMax = 8
  * Creates the registry on any store. `hasLegacyStates`: also write the `state/N` keys, which old fleet clients read.
  */
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
-  const reader = createViewReader(keyspace)
+  const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
   let lastRead: Promise<unknown> = Promise.resolve()
   return {
@@ -52,7 +52,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
         kv.range(keyspace.unitStates(name), signal),
       ])
       const beside = [text, machine].filter((entry) => entry !== undefined)
-      return createViewReader(keyspace).read([...job.entries, ...states.entries, ...beside], job.revision)
+      return createClusterViewReader(keyspace).read([...job.entries, ...states.entries, ...beside], job.revision)
     },
     /**
      * Reads a view of one unit's states and their machines. Returns `undefined` if the caller must use `readView`: for a
@@ -72,19 +72,19 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
         }),
       )
       const entries = [...states.entries, ...machines.filter((entry) => entry !== undefined)]
-      return createViewReader(keyspace).read(entries, states.revision)
+      return createClusterViewReader(keyspace).read(entries, states.revision)
     },
     /** Reads a machine's key; `undefined` if the machine is not registered. */
     readMachine: (machine: string, signal?: AbortSignal): Promise<KvEntry | undefined> =>
       kv.get(keyspace.machine(machine), signal),
     readAccess: async (signal?: AbortSignal): Promise<AccessRules> =>
-      decodeAccess((await kv.get(keyspace.access, signal))?.value),
+      decodeAccessRules((await kv.get(keyspace.access, signal))?.value),
     /** Returns `''` if there is no such hash. */
     readPasswordHash: async (id: string): Promise<string> => (await api.keys.password(id).get()) ?? '',
 
     api,
     engine: createEngineWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
-    claims: createClaimWrites(kv, keyspace),
+    claims: createAtMostOneClaimWrites(kv, keyspace),
   }
 }

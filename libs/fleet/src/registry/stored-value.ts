@@ -3,9 +3,9 @@
  * types and ranges, and escapes control characters. An invalid value is reported or left out; nothing throws.
  */
 
-import type { UnitReason, UnitReport } from '@cluster/fleet-api'
-import { decodeReport } from '@cluster/fleet-api/internal'
-import { err, excerpt, ok, type Result, visibleControls } from '@cluster/prelude'
+import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
+import { decodeAgentUnitReport } from '@cluster/fleet-api/internal'
+import { err, escapeControlCharacters, excerpt, ok, type Result } from '@cluster/prelude'
 import * as v from 'valibot'
 
 /** Why a stored value cannot be decoded. */
@@ -24,7 +24,7 @@ const logLinesMax = 10
 const entriesMax = 1000
 
 /** Parses a stored JSON object with a schema. The error is the message of the first field that is invalid. */
-export function parseStored<Value>(
+export function parseStoredJson<Value>(
   schema: v.GenericSchema<unknown, Value>,
   text: string,
   lengthMax: number = registryLimits.valueLengthMax,
@@ -51,7 +51,7 @@ const entriesOf = (json: unknown): [string, unknown][] => (isJsonObject(json) ? 
  * The schema of an object whose field names match in any case, as in fleet; of two such names the later one wins. Any
  * other value counts as an empty object.
  */
-export function anyCaseObject<Entries extends v.ObjectEntries>(entries: Entries) {
+export function caseInsensitiveObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
   const names = Object.keys(entries)
   const spellings = new Map(names.map((name) => [name.toLowerCase(), name]))
   const respell = (json: unknown) => {
@@ -67,7 +67,7 @@ export function anyCaseObject<Entries extends v.ObjectEntries>(entries: Entries)
 }
 
 /** The schema of an object as a `Map`. Unlike `v.record` it keeps names such as `constructor`. */
-export const objectAsMap = <Value>(value: v.GenericSchema<unknown, Value>) =>
+export const objectAsMapSchema = <Value>(value: v.GenericSchema<unknown, Value>) =>
   v.pipe(
     v.unknown(),
     v.transform((json) => new Map(entriesOf(json))),
@@ -79,18 +79,18 @@ export const absentIfInvalid = <Schema extends v.GenericSchema>(schema: Schema) 
   v.fallback(v.optional(schema), undefined)
 
 /** A field as one sanitized line; `''` if it is not a string. Not `v.fallback`, which is slow for a missing field. */
-export const lineField = v.pipe(
+export const sanitizedLineSchema = v.pipe(
   v.unknown(),
   v.transform((json) => (typeof json === 'string' ? sanitizeLine(json) : '')),
 )
 /** A field as a non-negative safe integer; 0 if it is anything else. */
-export const countField = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0)
+export const nonNegativeIntegerSchema = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0)
 /** A field as milliseconds since 1970; 0 if it is outside the range of `Date`. */
-export const timeField = v.fallback(v.pipe(countField, v.maxValue(8.64e15)), 0)
-export const booleanField = v.fallback(v.boolean(), false)
+export const epochMsSchema = v.fallback(v.pipe(nonNegativeIntegerSchema, v.maxValue(8.64e15)), 0)
+export const booleanOrFalseSchema = v.fallback(v.boolean(), false)
 
 /** A field as a list of sanitized lines. It is invalid, with this message, unless it is a short array of strings. */
-export const linesField = (message?: string) =>
+export const sanitizedLinesSchema = (message?: string) =>
   v.pipe(
     v.array(v.pipe(v.string(message), v.transform(sanitizeLine)), message),
     v.maxLength(entriesMax, message),
@@ -98,7 +98,7 @@ export const linesField = (message?: string) =>
   )
 
 /** A field as a record of sanitized lines. Entries that are not strings are dropped. */
-export const metadataField = v.pipe(
+export const metadataSchema = v.pipe(
   v.unknown(),
   v.transform((json) => {
     const lines = entriesOf(json).flatMap(([name, value]) =>
@@ -111,22 +111,29 @@ export const metadataField = v.pipe(
 )
 
 /** A field as a sanitized unit report; `undefined` if it is not one. */
-export const reportField = v.pipe(
+export const unitReportSchema = v.pipe(
   v.unknown(),
-  v.transform((json) => (json === undefined ? undefined : decodeReport(json))),
+  v.transform((json) => (json === undefined ? undefined : decodeAgentUnitReport(json))),
   v.transform((report) => report && sanitizeReport(report)),
 )
 
 /** The text as one line of limited length, with visible control characters. */
 export function sanitizeLine(text: string): string {
-  return visibleControls(text.length > lineLengthMax ? `${text.slice(0, lineLengthMax - 1)}…` : text)
+  return escapeControlCharacters(text.length > lineLengthMax ? `${text.slice(0, lineLengthMax - 1)}…` : text)
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start }: UnitReport): UnitReport => ({
+export const sanitizeReport = ({
+  invocation,
+  job,
+  order,
+  hasEnded,
+  reason,
+  start,
+}: AgentUnitReport): AgentUnitReport => ({
   invocation: lineOf(invocation),
   job: job && { kind: job.kind, result: sanitizeLine(job.result) },
-  order: order !== undefined && isOrderId(order) ? order : undefined,
+  order: order !== undefined && isUnitCommandId(order) ? order : undefined,
   hasEnded,
   reason: reason && sanitizeReason(reason),
   start: start && {
@@ -136,7 +143,7 @@ export const sanitizeReport = ({ invocation, job, order, hasEnded, reason, start
   },
 })
 
-const sanitizeReason = (reason: UnitReason): UnitReason => ({
+const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
   kind: sanitizeLine(reason.kind),
   text: sanitizeLine(reason.text),
   about: lineOf(reason.about),
@@ -148,7 +155,7 @@ const sanitizeReason = (reason: UnitReason): UnitReason => ({
 const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : sanitizeLine(text))
 
 /** The ID of a start, stop or restart command is its time in milliseconds since 1970. */
-export const isOrderId = (id: string): boolean => /^\d{1,13}$/.test(id)
+export const isUnitCommandId = (id: string): boolean => /^\d{1,13}$/.test(id)
 
 const dayMs = 86_400_000
 
@@ -156,8 +163,8 @@ const dayMs = 86_400_000
  * Whether the time in the ID of a start, stop or restart command is plausible, allowing a day of clock skew. A command
  * from the far future would block all later ones.
  */
-export const isPlausibleOrderTime = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
+export const isCommandTimePlausible = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
 
 /** Whether a key segment is acceptable as a unit name, machine ID or metadata name. */
 export const isValidKeySegment = (name: string): boolean =>
-  name.length <= registryLimits.nameLengthMax && !name.includes('\t') && visibleControls(name) === name
+  name.length <= registryLimits.nameLengthMax && !name.includes('\t') && escapeControlCharacters(name) === name

@@ -2,17 +2,17 @@
 
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
-import { forEachYielding, type Yielding } from '../yielding.ts'
+import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import { type ClusterView, overlayMetadata, type RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { sanitizeLine } from './stored-value.ts'
-import type { ViewProblems } from './view-problems.ts'
+import type { InvalidKeyTracker } from './view-problems.ts'
 
 export type MachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
 
-export function createViewMachines({ report, usable }: ViewProblems) {
+export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const objects = new Map<string, MachineObject>()
   const machines = createSnapshotMap<string, RegistryMachine>()
   const dynamicMetadata = createSnapshotMap<string, Readonly<Record<string, string>>>()
@@ -47,7 +47,7 @@ export function createViewMachines({ report, usable }: ViewProblems) {
       else cordons.set(machine, entry && (usable(entry, decodeCordon) ?? { drain: false }))
     },
     /** Rebuilds the machines whose keys have changed, and returns their IDs. */
-    *settle(batchSize: number): Yielding<ReadonlySet<string>> {
+    *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {
       const touched = stale
       stale = new Set()
       yield* forEachYielding(touched, batchSize, settleMachine)

@@ -2,15 +2,18 @@
 
 import type { Key, KvEntry } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
-import type { RegistryProblem } from './cluster-view.ts'
+import type { InvalidRegistryKey } from './cluster-view.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
 import type { DecodeError } from './stored-value.ts'
 
-export type ViewProblems = ReturnType<typeof createViewProblems>
+export type InvalidKeyTracker = ReturnType<typeof createInvalidKeyTracker>
 
-export function createViewProblems() {
-  const problems = createSnapshotMap<Key, RegistryProblem>()
-  let listed: { readonly of: unknown; readonly problems: readonly RegistryProblem[] } = { of: undefined, problems: [] }
+export function createInvalidKeyTracker() {
+  const problems = createSnapshotMap<Key, InvalidRegistryKey>()
+  let listed: { readonly of: unknown; readonly problems: readonly InvalidRegistryKey[] } = {
+    of: undefined,
+    problems: [],
+  }
   const report = (key: Key, problem: string | undefined): void =>
     problems.set(key, problem === undefined ? undefined : { key, problem })
   return {
@@ -23,7 +26,7 @@ export function createViewProblems() {
       return result.ok ? result.value : undefined
     },
     /** All problems, sorted by key. Returns the same array until they change. */
-    list(): readonly RegistryProblem[] {
+    list(): readonly InvalidRegistryKey[] {
       const all = problems.snapshot()
       if (listed.of !== all) {
         listed = { of: all, problems: [...all.values()].sort((one, other) => (one.key < other.key ? -1 : 1)) }

@@ -3,16 +3,16 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ClusterView } from './cluster-view.ts'
 import {
+  encodeCompletionRecord,
   encodeCordon,
-  encodeEndedRun,
   encodeJobObject,
   encodeMachine,
-  encodeOrder,
+  encodeUnitCommand,
   encodeUnitState,
   encodeUnitText,
 } from './codec.ts'
 import { createKeyspace } from './keyspace.ts'
-import { createViewReader } from './view-reader.ts'
+import { createClusterViewReader } from './view-reader.ts'
 
 const keyspace = createKeyspace('/f')
 const hashes = ['aa'.repeat(20), 'bb'.repeat(20)]
@@ -44,9 +44,9 @@ const values = [
   ...hashes.flatMap((hash) => ['a.service', 'b.service'].map((name) => encodeJobObject({ name, hash }))),
   ...['launched', 'bogus', 'm1', 'm2', '1', state, machine('m1', { az: 'x' }), machine('m2', {})],
   encodeCordon({ drain: true }),
-  encodeOrder({ id: '1', kind: 'restart' }),
-  encodeOrder({ id: '2', kind: 'stop' }),
-  encodeEndedRun({ machine: 'm1', bootId: 'b', hash: 'aa'.repeat(20) }),
+  encodeUnitCommand({ id: '1', kind: 'restart' }),
+  encodeUnitCommand({ id: '2', kind: 'stop' }),
+  encodeCompletionRecord({ machine: 'm1', bootId: 'b', hash: 'aa'.repeat(20) }),
   '{"lostMachines":["m1"],"wouldMove":3}',
   '{"machines":["m2"]}',
   '{',
@@ -75,8 +75,8 @@ describe('a view', () => {
     fc.assert(
       fc.property(fc.array(changes, { maxLength: 12 }), (history) => {
         const entries = new Map<Key, KvEntry>()
-        const updated = createViewReader(keyspace)
-        const compared = createViewReader(keyspace)
+        const updated = createClusterViewReader(keyspace)
+        const compared = createClusterViewReader(keyspace)
         const handedOut: (readonly [seen: ClusterView, copy: unknown])[] = []
         for (const [index, step] of history.entries()) {
           const revision = toRevision(index + 1)
@@ -85,7 +85,7 @@ describe('a view', () => {
             if (value === undefined) entries.delete(key)
             else entries.set(key, { key, value, revision })
           }
-          const expected = plain(createViewReader(keyspace).read(entries.values(), revision))
+          const expected = plain(createClusterViewReader(keyspace).read(entries.values(), revision))
           const view = updated.update(new Set(step.map(([name]) => `/f/${name}`)), entries, revision)
           expect(plain(view)).toEqual(expected)
           expect(plain(compared.read(entries.values(), revision))).toEqual(expected)
@@ -114,7 +114,7 @@ describe('a view', () => {
   })
 
   it('tells which units and machines it shows differently, once', () => {
-    const reader = createViewReader(keyspace)
+    const reader = createClusterViewReader(keyspace)
     const text = encodeUnitText('[Service]\nExecStart=/bin/true\n')
     const put = (name: string, value: string): KvEntry => ({ key: `/f/${name}`, value, revision: toRevision(1) })
     const [hash = ''] = hashes

@@ -4,17 +4,17 @@
  */
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
-import { forEachYielding, runSync, type Yielding } from '../yielding.ts'
-import { type ClusterView, type KeyRevision, leaseOf } from './cluster-view.ts'
+import { forEachYielding, runSync, type YieldingComputation } from '../yielding.ts'
+import { type ClusterView, decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'
-import { createViewMachines } from './view-machines.ts'
-import { createViewProblems } from './view-problems.ts'
-import { createViewRecords } from './view-records.ts'
-import { createViewStates } from './view-states.ts'
-import { createViewUnits } from './view-units.ts'
+import { createMachineKeyDecoder } from './view-machines.ts'
+import { createInvalidKeyTracker } from './view-problems.ts'
+import { createSimpleKeyDecoder } from './view-records.ts'
+import { createUnitStateKeyDecoder } from './view-states.ts'
+import { createUnitKeyDecoder } from './view-units.ts'
 
 /** The units and machines that may differ between two views. */
-export type ChangedNames = {
+export type ChangedUnitsAndMachines = {
   /** Names of units that were created or destroyed, or whose text, target state or machine has changed. */
   readonly units: ReadonlySet<string>
   /** IDs of machines that have joined or left, or whose metadata or cordon has changed. */
@@ -25,13 +25,13 @@ export type ChangedNames = {
 const batchSize = 128
 
 /** Creates a view reader. It caches decoded values from one call to the next. */
-export function createViewReader(keyspace: Keyspace) {
+export function createClusterViewReader(keyspace: Keyspace) {
   const known = new Map<Key, string>()
-  const problems = createViewProblems()
-  const units = createViewUnits(problems)
-  const machines = createViewMachines(problems)
-  const states = createViewStates(problems)
-  const records = createViewRecords(problems)
+  const problems = createInvalidKeyTracker()
+  const units = createUnitKeyDecoder(problems)
+  const machines = createMachineKeyDecoder(problems)
+  const states = createUnitStateKeyDecoder(problems)
+  const records = createSimpleKeyDecoder(problems)
   let touched = { units: new Set<string>(), machines: new Set<string>() }
 
   /** Applies the current entry of a key. Derived values are rebuilt later, in `settle`. */
@@ -63,7 +63,7 @@ export function createViewReader(keyspace: Keyspace) {
     }
   }
 
-  function* settle(): Yielding<void> {
+  function* settle(): YieldingComputation<void> {
     for (const unit of yield* units.settle(batchSize)) touched.units.add(unit)
     for (const machine of yield* machines.settle(batchSize)) touched.machines.add(machine)
     yield* states.settle(batchSize)
@@ -82,7 +82,7 @@ export function createViewReader(keyspace: Keyspace) {
       brake: stored.brake.get(''),
       brakeRelease: stored.brakeRelease.get(''),
       ...states.snapshot(),
-      lease: leaseOf(entries.get(keyspace.engineLease)),
+      lease: decodeEngineLeaseEntry(entries.get(keyspace.engineLease)),
       engineVersion: stored.engineVersion.get('') ?? 0,
       unreferencedTexts: new Map(
         Array.from(units.unusedTexts(), (hash) => [hash, at(keyspace.unitText(hash)).revision]),
@@ -91,7 +91,7 @@ export function createViewReader(keyspace: Keyspace) {
     }
   }
 
-  function* readYielding(entries: Iterable<KvEntry>, revision: Revision): Yielding<ClusterView> {
+  function* readYielding(entries: Iterable<KvEntry>, revision: Revision): YieldingComputation<ClusterView> {
     const fresh = new Map<Key, KvEntry>()
     yield* forEachYielding(entries, batchSize, (entry) => {
       fresh.set(entry.key, entry)
@@ -107,7 +107,7 @@ export function createViewReader(keyspace: Keyspace) {
     changedKeys: Iterable<Key>,
     entries: ReadonlyMap<Key, KvEntry>,
     revision: Revision,
-  ): Yielding<ClusterView> {
+  ): YieldingComputation<ClusterView> {
     yield* forEachYielding(changedKeys, batchSize, (key) => take(key, entries.get(key)))
     yield* settle()
     return viewOf(entries, revision)
@@ -129,7 +129,7 @@ export function createViewReader(keyspace: Keyspace) {
     update: (changedKeys: Iterable<Key>, entries: ReadonlyMap<Key, KvEntry>, revision: Revision): ClusterView =>
       runSync(updateYielding(changedKeys, entries, revision)),
     /** Returns the units and machines that have changed since the last call. */
-    takeChanged(): ChangedNames {
+    takeChanged(): ChangedUnitsAndMachines {
       const taken = touched
       touched = { units: new Set(), machines: new Set() }
       return taken

@@ -4,9 +4,9 @@ import type { KvEntry } from '@cluster/kv'
 import { type DecodedRecords, keyDeclarations } from './keys.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
-import type { ViewProblems } from './view-problems.ts'
+import type { InvalidKeyTracker } from './view-problems.ts'
 
-export function createViewRecords({ usable }: ViewProblems) {
+export function createSimpleKeyDecoder({ usable }: InvalidKeyTracker) {
   const tables = keyDeclarations.flatMap(([name, { kind, codec, isRecord }]) =>
     isRecord ? [{ name, kind, codec, values: createSnapshotMap<string, unknown>() }] : [],
   )

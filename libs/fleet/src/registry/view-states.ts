@@ -2,23 +2,23 @@
 
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
-import { forEachYielding, type Yielding } from '../yielding.ts'
-import type { ClusterView, RegistryOrder } from './cluster-view.ts'
-import { decodeOrder, decodeUnitState, type UnitState } from './codec.ts'
+import { forEachYielding, type YieldingComputation } from '../yielding.ts'
+import type { ClusterView, RegistryUnitCommand } from './cluster-view.ts'
+import { decodeUnitCommand, decodeUnitState, type UnitState } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
-import type { ViewProblems } from './view-problems.ts'
+import type { InvalidKeyTracker } from './view-problems.ts'
 
 export type StateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
 
-export function createViewStates({ report, usable }: ViewProblems) {
+export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const byMachine = new Map<string, Map<string, UnitState>>()
   const states = createSnapshotMap<string, ReadonlyMap<string, UnitState>>()
-  const orders = createSnapshotMap<string, readonly RegistryOrder[]>()
+  const orders = createSnapshotMap<string, readonly RegistryUnitCommand[]>()
   let stale = new Set<string>()
 
   const takeOrder = (unit: string, machine: string | undefined, entry: KvEntry | undefined): void => {
-    const order = entry && usable(entry, decodeOrder)
+    const order = entry && usable(entry, decodeUnitCommand)
     const others = (orders.get(unit) ?? []).filter((other) => other.machine !== machine)
     const all = order === undefined ? others : [...others, { ...order, machine }]
     orders.set(unit, all.length === 0 ? undefined : all.sort(byOrderId))
@@ -49,7 +49,7 @@ export function createViewStates({ report, usable }: ViewProblems) {
       if (meaning.kind === 'order') takeOrder(meaning.unit, meaning.machine, entry)
       else takeState(meaning.unit, meaning.machine, entry)
     },
-    *settle(batchSize: number): Yielding<void> {
+    *settle(batchSize: number): YieldingComputation<void> {
       const touched = stale
       stale = new Set()
       yield* forEachYielding(touched, batchSize, settleUnit)
@@ -59,5 +59,5 @@ export function createViewStates({ report, usable }: ViewProblems) {
 }
 
 /** A command for one machine and a command for all may have the same ID, so the machine breaks the tie. */
-const byOrderId = (one: RegistryOrder, other: RegistryOrder): number =>
+const byOrderId = (one: RegistryUnitCommand, other: RegistryUnitCommand): number =>
   one.id < other.id || (one.id === other.id && (one.machine ?? '') < (other.machine ?? '')) ? -1 : 1

@@ -6,13 +6,13 @@ import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
 import { createTriggerAffinity, isTargetState } from '@cluster/scheduler'
 import { checkUnitName, parseFleetName, readOptions, readRequirements, type UnitOption } from '@cluster/unit-file'
-import { forEachYielding, type Yielding } from '../yielding.ts'
+import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
-import { decodeEndedRun, decodeJobObject, decodeUnitText } from './codec.ts'
+import { decodeCompletionRecord, decodeJobObject, decodeUnitText } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { type DecodeError, sanitizeLine } from './stored-value.ts'
-import type { ViewProblems } from './view-problems.ts'
+import type { InvalidKeyTracker } from './view-problems.ts'
 
 /** The kinds of keys in a unit's directory that are garbage if the unit has no object. */
 const leftoverKinds = ['heartbeat', 'target', 'target-state', 'ended', 'came-from'] as const
@@ -23,7 +23,7 @@ export type UnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' 
 
 type ParsedText = { readonly text: string; readonly options: readonly UnitOption[] }
 
-export function createViewUnits({ report, usable }: ViewProblems) {
+export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const jobs = new Map<string, Job>()
   /** Parsed texts by hash. The value is `undefined` if the text exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
@@ -88,7 +88,7 @@ export function createViewUnits({ report, usable }: ViewProblems) {
     const requirements = before?.options === options ? before.requirements : readRequirements(name, options)
     parsed.set(name, { options, requirements })
     const [endedEntry, cameFrom] = [job.get('ended'), job.get('came-from')]
-    const ended = endedEntry && usable(endedEntry, decodeEndedRun)
+    const ended = endedEntry && usable(endedEntry, decodeCompletionRecord)
     return {
       name,
       hash: object.hash,
@@ -131,7 +131,7 @@ export function createViewUnits({ report, usable }: ViewProblems) {
       for (const unit of users.get(hash)) stale.add(unit)
     },
     /** Rebuilds the units whose keys have changed, and returns their names. */
-    *settle(batchSize: number): Yielding<ReadonlySet<string>> {
+    *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {
       const touched = stale
       stale = new Set()
       yield* forEachYielding(touched, batchSize, settleUnit)

@@ -2,19 +2,19 @@ import { toRevision } from '@cluster/kv'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { clusterStateOf, currentStateOf } from '../../src/registry/cluster-view.ts'
+import { currentStateOf, toSchedulerState } from '../../src/registry/cluster-view.ts'
 import {
-  encodeBrakeRecord,
-  encodeEndedRun,
+  encodeCompletionRecord,
   encodeJobObject,
   encodeLease,
   encodeMachine,
-  encodeOrder,
+  encodeRescheduleBrake,
+  encodeUnitCommand,
   encodeUnitState,
   encodeUnitText,
 } from '../../src/registry/codec.ts'
 import { createKeyspace } from '../../src/registry/keyspace.ts'
-import { createViewReader } from '../../src/registry/view-reader.ts'
+import { createClusterViewReader } from '../../src/registry/view-reader.ts'
 
 const keyspace = createKeyspace('/f')
 const hash = 'ab'.repeat(20)
@@ -27,8 +27,8 @@ const registry = [
   ['job/a.service/object', encodeJobObject({ name: 'a.service', hash })],
   ['job/a.service/target-state', 'launched'],
   ['job/a.service/target', 'm1'],
-  ['job/a.service/order-m1', encodeOrder({ id: '1700000000000', kind: 'restart' })],
-  ['job/a.service/ended', encodeEndedRun({ machine: 'm1', bootId: 'b', hash, reason })],
+  ['job/a.service/order-m1', encodeUnitCommand({ id: '1700000000000', kind: 'restart' })],
+  ['job/a.service/ended', encodeCompletionRecord({ machine: 'm1', bootId: 'b', hash, reason })],
   [
     'states/a.service/m1',
     encodeUnitState({ loadState: 'loaded', activeState: 'failed', subState: 'failed', machine: 'm1', hash, report }),
@@ -43,7 +43,7 @@ const registry = [
   ['engine/version', '1'],
   [
     'brake/held',
-    encodeBrakeRecord({ lostMachines: ['m1'], wouldMove: 3, moved: 1, allowed: 2, placedUnits: 9, sinceMs: 1 }),
+    encodeRescheduleBrake({ lostMachines: ['m1'], wouldMove: 3, moved: 1, allowed: 2, placedUnits: 9, sinceMs: 1 }),
   ],
 ].map(([key, value]) => `${key}\t${value}`)
 
@@ -76,8 +76,8 @@ fuzz(import.meta.url, {
         return [`/f/${key}`, { key: `/f/${key}`, value, revision: toRevision(at + 1) }]
       }),
     )
-    const view = createViewReader(keyspace).read(entries.values(), toRevision(lines.length + 1))
-    const state = clusterStateOf(view)
+    const view = createClusterViewReader(keyspace).read(entries.values(), toRevision(lines.length + 1))
+    const state = toSchedulerState(view)
     planCluster(state, defaultPolicy)
     for (const unit of view.units.values()) currentStateOf(view, unit)
     // What people are shown has no control characters, whoever wrote it.

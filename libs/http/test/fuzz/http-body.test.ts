@@ -1,12 +1,12 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { BodyBytes, ChunkedReader } from '../../src/request-body.ts'
+import { ChunkedReader, GrowableBodyBuffer } from '../../src/request-body.ts'
 
 const sizeMax = 200
 
 /** What comes of a chunked body that arrives in pieces of a size. */
 function readInPieces(bytes: Buffer, pieceBytes: number): string {
-  const [reader, body] = [new ChunkedReader(), new BodyBytes(sizeMax)]
+  const [reader, body] = [new ChunkedReader(), new GrowableBodyBuffer(sizeMax)]
   const held = (): string => Buffer.from(body.whole()).toString('latin1')
   for (let [from, to] = [0, 0]; to < bytes.length; ) {
     to = Math.min(bytes.length, to + pieceBytes)

@@ -1,6 +1,6 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { fieldOf, parseHeaderBlock, parseRequestLine, refusalOf } from '../../src/parse-head.ts'
+import { findHeaderValue, parseHeaderBlock, parseRequestLine, validateRequestHead } from '../../src/parse-head.ts'
 
 const head = (...lines: readonly string[]): string => `${lines.join('\r\n')}\r\n\r\n`
 
@@ -35,7 +35,7 @@ fuzz(import.meta.url, {
     const block = parseHeaderBlock(text.slice(lineEnd + 2, end + 4))
     if (line.kind === 'refusal') return line.reason
     if (block.kind === 'refusal') return block.reason
-    const refusal = refusalOf(line, block)
+    const refusal = validateRequestHead(line, block)
     if (refusal !== undefined) return refusal.reason
 
     // Nothing that was let through can be read in another way by whoever reads it next.
@@ -45,7 +45,7 @@ fuzz(import.meta.url, {
     expect(block.positions).toHaveLength(lines.length * 4)
     expect(lines.filter((each) => !/^[!#$%&'*+.^_`|~\w-]+:[^\0-\x08\x0a-\x1f\x7f]*$/.test(each))).toEqual([])
     const names = lines.slice(0, 20).map((each) => each.slice(0, each.indexOf(':')).toLowerCase())
-    expect(names.filter((name) => fieldOf(block, name) === undefined)).toEqual([])
+    expect(names.filter((name) => findHeaderValue(block, name) === undefined)).toEqual([])
     const lengths = lines.filter((each) => /^content-length:/i.test(each))
     const codings = lines.filter((each) => /^transfer-encoding:/i.test(each))
     expect(lengths.length + codings.length).toBeLessThanOrEqual(1)

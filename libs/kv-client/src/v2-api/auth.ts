@@ -4,9 +4,9 @@
  */
 
 import * as v from 'valibot'
-import { jsonBody, optionalArray, optionalString, parseBody, refusalErrorOf } from './json.ts'
-import type { V2Signal } from './keys.ts'
-import type { Requester, V2Call } from './requester.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, responseToV2ApiError } from './json.ts'
+import type { V2AbortOptions } from './keys.ts'
+import type { Requester, V2RequestOptions } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }
@@ -17,22 +17,22 @@ export type V2Permissions = { readonly read: readonly string[]; readonly write: 
 export type V2Role = { readonly name: string; readonly permissions: V2Permissions }
 
 export type V2Auth = {
-  readonly isEnabled: (options?: V2Signal) => Promise<boolean>
-  readonly enable: (options?: V2Signal) => Promise<void>
-  readonly disable: (options?: V2Signal) => Promise<void>
-  readonly users: (options?: V2Signal) => Promise<readonly string[]>
-  readonly user: (name: string, options?: V2Signal) => Promise<V2User>
-  readonly addUser: (name: string, password: string, options?: V2Signal) => Promise<void>
-  readonly removeUser: (name: string, options?: V2Signal) => Promise<void>
-  readonly setPassword: (name: string, password: string, options?: V2Signal) => Promise<void>
-  readonly grantRoles: (name: string, roles: readonly string[], options?: V2Signal) => Promise<void>
-  readonly revokeRoles: (name: string, roles: readonly string[], options?: V2Signal) => Promise<void>
-  readonly roles: (options?: V2Signal) => Promise<readonly string[]>
-  readonly role: (name: string, options?: V2Signal) => Promise<V2Role>
-  readonly addRole: (name: string, options?: V2Signal) => Promise<void>
-  readonly removeRole: (name: string, options?: V2Signal) => Promise<void>
-  readonly grant: (role: string, permissions: V2Permissions, options?: V2Signal) => Promise<void>
-  readonly revoke: (role: string, permissions: V2Permissions, options?: V2Signal) => Promise<void>
+  readonly isEnabled: (options?: V2AbortOptions) => Promise<boolean>
+  readonly enable: (options?: V2AbortOptions) => Promise<void>
+  readonly disable: (options?: V2AbortOptions) => Promise<void>
+  readonly users: (options?: V2AbortOptions) => Promise<readonly string[]>
+  readonly user: (name: string, options?: V2AbortOptions) => Promise<V2User>
+  readonly addUser: (name: string, password: string, options?: V2AbortOptions) => Promise<void>
+  readonly removeUser: (name: string, options?: V2AbortOptions) => Promise<void>
+  readonly setPassword: (name: string, password: string, options?: V2AbortOptions) => Promise<void>
+  readonly grantRoles: (name: string, roles: readonly string[], options?: V2AbortOptions) => Promise<void>
+  readonly revokeRoles: (name: string, roles: readonly string[], options?: V2AbortOptions) => Promise<void>
+  readonly roles: (options?: V2AbortOptions) => Promise<readonly string[]>
+  readonly role: (name: string, options?: V2AbortOptions) => Promise<V2Role>
+  readonly addRole: (name: string, options?: V2AbortOptions) => Promise<void>
+  readonly removeRole: (name: string, options?: V2AbortOptions) => Promise<void>
+  readonly grant: (role: string, permissions: V2Permissions, options?: V2AbortOptions) => Promise<void>
+  readonly revoke: (role: string, permissions: V2Permissions, options?: V2AbortOptions) => Promise<void>
 }
 
 // Depending on its version, etcd lists users and roles as names or as objects.
@@ -54,7 +54,12 @@ const roleSchema = v.object({
 
 /** Creates the client for etcd's `/v2/auth` API: users, roles and enabling auth. All methods throw `V2ApiError`. */
 export function createV2Auth(requester: Requester): V2Auth {
-  const ask = async (method: V2Call['method'], path: string, { signal }: V2Signal = {}, json?: object) => {
+  const ask = async (
+    method: V2RequestOptions['method'],
+    path: string,
+    { signal }: V2AbortOptions = {},
+    json?: object,
+  ) => {
     const target = `/v2/auth/${escapePath(path)}`
     // The writes are not idempotent: a repeat fails with "already exists" or "granting duplicate".
     const answer = await requester.send({
@@ -64,7 +69,7 @@ export function createV2Auth(requester: Requester): V2Auth {
       signal,
       body: json && jsonBody(json),
     })
-    if (answer.status !== 200 && answer.status !== 201) throw refusalErrorOf(answer)
+    if (answer.status !== 200 && answer.status !== 201) throw responseToV2ApiError(answer)
     return answer.text
   }
   const write = async (...request: Parameters<typeof ask>) => void (await ask(...request))

@@ -3,14 +3,14 @@ import { type ClusterErrorOptions, isClusterError } from '@cluster/prelude'
 import { KvClientError, type KvClientErrorCode } from '../errors.ts'
 
 /** Why one endpoint gave no answer. */
-export type V2Attempt =
+export type V2EndpointFailure =
   /** No HTTP response arrived. `error` is an `HttpError` whose cause is the system error. */
   | { readonly kind: 'unreachable'; readonly endpoint: string; readonly error: unknown }
   /** The status was 500 or above, without an error message from the store. */
   | { readonly kind: 'server-error'; readonly endpoint: string; readonly status: number }
 
 /** An error response from the server. */
-export type V2Refusal =
+export type V2ErrorResponse =
   /** An error of the keys API, with etcd's error code (docs/rules/etcd-v2.md §1.10). */
   | {
       readonly kind: 'keys'
@@ -25,8 +25,8 @@ export type V2Refusal =
   | { readonly kind: 'plain'; readonly status: number; readonly message: string | undefined }
 
 export type V2Failure =
-  | { readonly kind: 'unavailable'; readonly attempts: readonly V2Attempt[] }
-  | { readonly kind: 'refused'; readonly refusal: V2Refusal }
+  | { readonly kind: 'unavailable'; readonly attempts: readonly V2EndpointFailure[] }
+  | { readonly kind: 'refused'; readonly refusal: V2ErrorResponse }
   | { readonly kind: 'other' }
 
 /** A failed v2 API request. `failure` has the structured details. */
@@ -47,7 +47,7 @@ export const isV2ApiError = (error: unknown): error is V2ApiError =>
   error instanceof V2ApiError && isClusterError(error)
 
 /** Creates the error for a request that the server rejected. */
-export function refusedError(refusal: V2Refusal): V2ApiError {
+export function requestRejectedError(refusal: V2ErrorResponse): V2ApiError {
   const said =
     refusal.kind === 'keys'
       ? `${refusal.errorCode}: ${refusal.message}${refusal.cause === '' ? '' : ` (${refusal.cause})`}`

@@ -1,8 +1,8 @@
 /** Parses the JSON bodies of the members, auth and health APIs. */
 
 import * as v from 'valibot'
-import { notEtcdError, refusedError, type V2ApiError } from './failure.ts'
-import type { V2Call, V2Response } from './requester.ts'
+import { notEtcdError, requestRejectedError, type V2ApiError } from './failure.ts'
+import type { V2RequestOptions, V2Response } from './requester.ts'
 
 /** A string; absent and `null` mean the empty string. */
 export const optionalString = v.nullish(v.string(), '')
@@ -27,15 +27,15 @@ export function tryParseBody<Output>(schema: v.GenericSchema<unknown, Output>, t
 }
 
 /** The message of an error body; `undefined` if the body is not etcd's, such as a proxy's error page. */
-export const errorMessageIn = (text: string): string | undefined =>
+export const parseErrorMessage = (text: string): string | undefined =>
   tryParseBody(v.object({ message: v.string() }), text)?.message
 
 /** Creates the error for a response that has only a message, and no etcd error code. */
-export const refusalErrorOf = ({ status, text }: V2Response): V2ApiError =>
-  refusedError({ kind: 'plain', status, message: errorMessageIn(text) })
+export const responseToV2ApiError = ({ status, text }: V2Response): V2ApiError =>
+  requestRejectedError({ kind: 'plain', status, message: parseErrorMessage(text) })
 
 /** A JSON request body, with its password masked for the request log. */
-export function jsonBody(body: object): V2Call['body'] {
+export function jsonBody(body: object): V2RequestOptions['body'] {
   const shown = 'password' in body ? { ...body, password: '[secret]' } : body
   return { type: 'json', text: JSON.stringify(body), shown: JSON.stringify(shown) }
 }

@@ -5,9 +5,9 @@
 
 import { isClusterError } from '@cluster/prelude'
 import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
-import { isV2ApiError, notEtcdError, refusedError } from './failure.ts'
-import { errorMessageIn, refusalErrorOf } from './json.ts'
-import type { Requester, V2Call, V2Response } from './requester.ts'
+import { isV2ApiError, notEtcdError, requestRejectedError } from './failure.ts'
+import { parseErrorMessage, responseToV2ApiError } from './json.ts'
+import type { Requester, V2RequestOptions, V2Response } from './requester.ts'
 import { encodeFields, type FormFields, keyRequestPath, type V2Value } from './target.ts'
 
 export type V2Event = {
@@ -18,9 +18,9 @@ export type V2Event = {
   readonly index: number
 }
 
-export type V2Signal = { readonly signal?: AbortSignal | undefined }
+export type V2AbortOptions = { readonly signal?: AbortSignal | undefined }
 
-export type V2GetOptions = V2Signal & {
+export type V2GetOptions = V2AbortOptions & {
   readonly isRecursive?: boolean
   readonly isSorted?: boolean
   readonly isQuorum?: boolean
@@ -29,7 +29,7 @@ export type V2GetOptions = V2Signal & {
 /** `prevIndex` up to 2^64−1; 0 is no condition, and so is an empty `prevValue`. */
 export type V2Conditions = { readonly prevValue?: string; readonly prevIndex?: bigint | number }
 
-export type V2SetOptions = V2Signal &
+export type V2SetOptions = V2AbortOptions &
   V2Conditions & {
     /** 0 or less: the key does not expire. */
     readonly ttlSeconds?: bigint | number
@@ -40,10 +40,10 @@ export type V2SetOptions = V2Signal &
     readonly isRefresh?: boolean
   }
 
-export type V2DeleteOptions = V2Signal &
+export type V2DeleteOptions = V2AbortOptions &
   V2Conditions & { readonly isRecursive?: boolean; readonly isDirectory?: boolean }
 
-export type V2WatchOptions = V2Signal & {
+export type V2WatchOptions = V2AbortOptions & {
   readonly isRecursive?: boolean
   /** Start with the first event after this index; 0 starts now. */
   readonly afterIndex?: bigint | number
@@ -55,7 +55,7 @@ export type V2Keys = {
   readonly createInOrder: (
     directory: string,
     value: V2Value,
-    options?: V2Signal & { readonly ttlSeconds?: bigint | number },
+    options?: V2AbortOptions & { readonly ttlSeconds?: bigint | number },
   ) => Promise<V2Event>
   readonly delete: (key: string, options?: V2DeleteOptions) => Promise<V2Event>
   /** Yields events without end, one long poll for each. A poll that is cut off before its event is repeated. */
@@ -64,7 +64,7 @@ export type V2Keys = {
 
 /** Creates the client for etcd's `/v2/keys` API. All methods throw `V2ApiError`. */
 export function createV2Keys(requester: Requester): V2Keys {
-  const ask = async (call: V2Call): Promise<V2Event> => eventOf(await requester.send(call))
+  const ask = async (call: V2RequestOptions): Promise<V2Event> => eventOf(await requester.send(call))
   return {
     get: (key, { isRecursive: recursive = false, isSorted: sorted = false, isQuorum: quorum = false, signal } = {}) =>
       ask({ method: 'GET', target: keyRequestPath(key, fieldsOf({ quorum, recursive, sorted })), signal }),
@@ -150,13 +150,13 @@ function eventOf(response: V2Response): V2Event {
   const decoded = decodeKeysResponse(response.status, response.headers, response.text, 0)
   if (!decoded.ok) {
     // A server that fails before it reaches the keys API sends a message without an error code.
-    if (response.status >= 500 && errorMessageIn(response.text) !== undefined) throw refusalErrorOf(response)
+    if (response.status >= 500 && parseErrorMessage(response.text) !== undefined) throw responseToV2ApiError(response)
     throw notEtcdError(decoded.error.found)
   }
   const answer = decoded.value
   if (answer.kind === 'refused') {
     const { errorCode, reason, cause, index } = answer
-    throw refusedError({ kind: 'keys', status: response.status, errorCode, message: reason, cause, index })
+    throw requestRejectedError({ kind: 'keys', status: response.status, errorCode, message: reason, cause, index })
   }
   const { action, node, previous, index } = answer
   return previous === undefined ? { action, node, index } : { action, node, index, prevNode: previous }

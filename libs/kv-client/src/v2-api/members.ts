@@ -4,9 +4,9 @@
  */
 
 import * as v from 'valibot'
-import { jsonBody, optionalArray, optionalString, parseBody, refusalErrorOf } from './json.ts'
-import type { V2Signal } from './keys.ts'
-import type { Requester, V2Call } from './requester.ts'
+import { jsonBody, optionalArray, optionalString, parseBody, responseToV2ApiError } from './json.ts'
+import type { V2AbortOptions } from './keys.ts'
+import type { Requester, V2RequestOptions } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
@@ -19,13 +19,13 @@ export type V2Member = {
 }
 
 export type V2Members = {
-  readonly list: (options?: V2Signal) => Promise<readonly V2Member[]>
-  readonly leader: (options?: V2Signal) => Promise<V2Member>
+  readonly list: (options?: V2AbortOptions) => Promise<readonly V2Member[]>
+  readonly leader: (options?: V2AbortOptions) => Promise<V2Member>
   /** kvd adds the member as a learner and promotes it when it has caught up. etcd makes it a voter at once. */
-  readonly add: (peerUrls: readonly string[], options?: V2Signal) => Promise<V2Member>
-  readonly update: (id: string, peerUrls: readonly string[], options?: V2Signal) => Promise<void>
+  readonly add: (peerUrls: readonly string[], options?: V2AbortOptions) => Promise<V2Member>
+  readonly update: (id: string, peerUrls: readonly string[], options?: V2AbortOptions) => Promise<void>
   /** kvd refuses a removal that would cost the majority, unless `isForced` is set. */
-  readonly remove: (id: string, options?: V2Signal & { readonly isForced?: boolean }) => Promise<void>
+  readonly remove: (id: string, options?: V2AbortOptions & { readonly isForced?: boolean }) => Promise<void>
 }
 
 const memberSchema = v.pipe(
@@ -46,9 +46,9 @@ export const parseMembers = (text: string): readonly V2Member[] =>
 
 /** Creates the client for etcd's `/v2/members` API. All methods throw `V2ApiError`. */
 export function createV2Members(requester: Requester): V2Members {
-  const ask = async (status: number, call: V2Call, options?: V2Signal): Promise<string> => {
+  const ask = async (status: number, call: V2RequestOptions, options?: V2AbortOptions): Promise<string> => {
     const answer = await requester.send({ ...call, target: `/v2/members${call.target}`, signal: options?.signal })
-    if (answer.status !== status) throw refusalErrorOf(answer)
+    if (answer.status !== status) throw responseToV2ApiError(answer)
     return answer.text
   }
   return {

@@ -3,20 +3,20 @@
  * unless the request could then run twice. If all fail, the first 5xx with an error message from the store is returned.
  */
 
-import { type HttpClient, type HttpHeaders, readText, wasNotSent } from '@cluster/http'
+import { type HttpClient, type HttpHeaders, isRequestNotSentError, readText } from '@cluster/http'
 import { isClusterError, type Random } from '@cluster/prelude'
 import { failOver } from '../failover.ts'
-import { answerSizeBytesMax } from '../limits.ts'
+import { responseSizeBytesMax } from '../limits.ts'
 import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
-import { notEtcdError, V2ApiError, type V2Attempt } from './failure.ts'
-import { errorMessageIn } from './json.ts'
+import { notEtcdError, V2ApiError, type V2EndpointFailure } from './failure.ts'
+import { parseErrorMessage } from './json.ts'
 import type { V2ApiOptions } from './v2-api.ts'
 
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
-export type V2Request = { readonly method: string; readonly url: string; readonly body?: string | undefined }
+export type V2LoggedRequest = { readonly method: string; readonly url: string; readonly body?: string | undefined }
 
 /** A request to send. */
-export type V2Call = {
+export type V2RequestOptions = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** The escaped path and query. */
   readonly target: string
@@ -48,7 +48,7 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
   async function fetchWhole(
     url: string,
     trusted: readonly string[],
-    call: Omit<V2Call, 'target'>,
+    call: Omit<V2RequestOptions, 'target'>,
   ): Promise<V2Response> {
     const { method, body, isLongPoll = false, signal } = call
     const report = (url: string) => onRequest?.({ method, url, body: body?.shown ?? body?.text })
@@ -58,13 +58,13 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
       { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcdError },
       { url, method, body, timeToHeadersMs, idleTimeoutMs, signal },
     )
-    const text = await readText(response.body, { sizeBytesMax: answerSizeBytesMax })
+    const text = await readText(response.body, { sizeBytesMax: responseSizeBytesMax })
     return { status: response.status, headers: response.headers, text }
   }
 
   /** @throws V2ApiError `kv-client/unavailable`, `kv-client/aborted`, `kv-client/not-etcd` */
 
-  const send = async (call: V2Call): Promise<V2Response> => {
+  const send = async (call: V2RequestOptions): Promise<V2Response> => {
     const asked = endpoints
     // As in etcdctl, the order is a fixed rotation, and a failure alone does not change it.
     const order = [...asked.slice(first), ...asked.slice(0, first)]
@@ -76,25 +76,29 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
       failed: () => undefined,
     }
     let explained: V2Response | undefined
-    const result = await failOver<V2Response, V2Attempt>(rotation, { isIdempotent: !call.isOnce }, async (endpoint) => {
-      try {
-        const answer = await fetchWhole(endpoint + call.target, asked, call)
-        const { status, text } = answer
-        if (status < 500) return { kind: 'answered', value: answer }
-        if (errorMessageIn(text) !== undefined) explained ??= answer
-        return { kind: 'failed', failure: { kind: 'server-error', endpoint, status }, mayHaveExecuted: true }
-      } catch (error) {
-        if (call.signal?.aborted === true || isClusterError(error, 'http/aborted')) {
-          throw new V2ApiError('kv-client/aborted', 'the request was given up', { cause: error })
+    const result = await failOver<V2Response, V2EndpointFailure>(
+      rotation,
+      { isIdempotent: !call.isOnce },
+      async (endpoint) => {
+        try {
+          const answer = await fetchWhole(endpoint + call.target, asked, call)
+          const { status, text } = answer
+          if (status < 500) return { kind: 'answered', value: answer }
+          if (parseErrorMessage(text) !== undefined) explained ??= answer
+          return { kind: 'failed', failure: { kind: 'server-error', endpoint, status }, mayHaveExecuted: true }
+        } catch (error) {
+          if (call.signal?.aborted === true || isClusterError(error, 'http/aborted')) {
+            throw new V2ApiError('kv-client/aborted', 'the request was given up', { cause: error })
+          }
+          if (error instanceof V2ApiError) throw error
+          return {
+            kind: 'failed',
+            failure: { kind: 'unreachable', endpoint, error },
+            mayHaveExecuted: !isRequestNotSentError(error),
+          }
         }
-        if (error instanceof V2ApiError) throw error
-        return {
-          kind: 'failed',
-          failure: { kind: 'unreachable', endpoint, error },
-          mayHaveExecuted: !wasNotSent(error),
-        }
-      }
-    })
+      },
+    )
     if (result.ok) return result.value
     if (explained !== undefined) return explained
     const attempts = result.error.failures

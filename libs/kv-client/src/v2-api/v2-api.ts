@@ -4,13 +4,13 @@ import { createHttpClient } from '@cluster/http'
 import type { Random } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { EtcdConnectOptions } from '../connect-options.ts'
-import { endpointHint, parseEndpointUrl } from '../endpoints.ts'
+import { invalidEndpointHint, parseEndpointUrl } from '../endpoints.ts'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
-import { parseBody, refusalErrorOf, tryParseBody } from './json.ts'
-import { createV2Keys, type V2Keys, type V2Signal } from './keys.ts'
+import { parseBody, responseToV2ApiError, tryParseBody } from './json.ts'
+import { createV2Keys, type V2AbortOptions, type V2Keys } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
-import { createRequester, type V2Request } from './requester.ts'
+import { createRequester, type V2LoggedRequest } from './requester.ts'
 
 export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 'tls' | 'requestTimeoutMs'> & {
   /** `http://HOST:PORT` or `https://HOST:PORT`, at least one; asked in this order until one has answered. */
@@ -18,7 +18,7 @@ export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 't
   /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
   readonly random: Random
   /** Called before each request is sent, including redirects and failover. */
-  readonly onRequest?: (request: V2Request) => void
+  readonly onRequest?: (request: V2LoggedRequest) => void
 }
 
 /** The result of a member's `/health`. `unclear` means that the body has no `health` field. */
@@ -35,7 +35,7 @@ export type V2Api = AsyncDisposable & {
    * Replaces the endpoints with the client URLs that the members advertise.
    * @throws V2ApiError `kv-client/no-published-endpoints`, or any error of a request
    */
-  readonly sync: (options?: V2Signal) => Promise<void>
+  readonly sync: (options?: V2AbortOptions) => Promise<void>
   readonly keys: V2Keys
   readonly members: V2Members
   readonly auth: V2Auth
@@ -43,13 +43,13 @@ export type V2Api = AsyncDisposable & {
    * Resets a kvd cluster's replicated clock to its members' system clocks; returns the shift in ms. etcd has no such
    * call.
    */
-  readonly resetClock: (options?: V2Signal) => Promise<number>
+  readonly resetClock: (options?: V2AbortOptions) => Promise<number>
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
-  readonly health: (clientUrl: string, options?: V2Signal) => Promise<V2Health>
+  readonly health: (clientUrl: string, options?: V2AbortOptions) => Promise<V2Health>
   /** The ID and the problems of the kvd at one client URL. etcd reports neither. @throws HttpError without an answer */
   readonly status: (
     clientUrl: string,
-    options?: V2Signal,
+    options?: V2AbortOptions,
   ) => Promise<{ readonly memberId: string | undefined; readonly problems: readonly string[] }>
 }
 
@@ -81,7 +81,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     auth: createV2Auth(requester),
     resetClock: async ({ signal } = {}) => {
       const answer = await requester.send({ method: 'POST', target: '/clock/reset', signal })
-      if (answer.status !== 200) throw refusalErrorOf(answer)
+      if (answer.status !== 200) throw responseToV2ApiError(answer)
       return parseBody(v.object({ movedMs: v.number() }), answer.text).movedMs
     },
     health: async (clientUrl, { signal } = {}) => {
@@ -110,4 +110,4 @@ function normalizeEndpoint(endpoint: string): string {
 }
 
 const invalidEndpoint = (message: string): V2ApiError =>
-  new V2ApiError('kv-client/invalid-endpoint', message, { hint: endpointHint })
+  new V2ApiError('kv-client/invalid-endpoint', message, { hint: invalidEndpointHint })

@@ -8,8 +8,8 @@ import { isClusterError } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { abortedError } from '../errors.ts'
-import { allEndpointsFailed, type EndpointAttempt, failOver } from '../failover.ts'
-import { answerSizeBytesMax } from '../limits.ts'
+import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
+import { responseSizeBytesMax } from '../limits.ts'
 import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'
 import { authenticate, range } from './messages.ts'
 
@@ -44,7 +44,7 @@ export function createClusterClient(context: ClientContext) {
         connectTimeoutMs: requestTimeoutMs,
         keepAliveMs,
         keepAliveTimeoutMs: requestTimeoutMs,
-        messageSizeBytesMax: answerSizeBytesMax,
+        messageSizeBytesMax: responseSizeBytesMax,
       })
       clients.set(endpoint, client)
     }
@@ -118,7 +118,7 @@ export function createClusterClient(context: ClientContext) {
           ({ kind, error }) => kind === 'no-leader' || (error.code === 'kv/timeout' && endpoints.all.length > 1),
         )
         const errors = failures.map(({ error }) => error)
-        if (!isElecting || clock.monotonicMs() - startedMs > electionMs) throw allEndpointsFailed(errors, context)
+        if (!isElecting || clock.monotonicMs() - startedMs > electionMs) throw allEndpointsFailedError(errors, context)
         await clock.sleep(retryDelayMs * (0.5 + random.next() / 2), signal)
       }
     },

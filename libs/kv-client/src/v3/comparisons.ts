@@ -5,10 +5,15 @@ import type { Compare } from './messages.ts'
 const [equal, greater] = [0, 1]
 const [creation, modification, content] = [1, 2, 3]
 
-export const isAbsent = (key: string): Compare => ({ key, target: creation, result: equal, createRevision: 0 })
-export const isPresent = (key: string): Compare => ({ key, target: creation, result: greater, createRevision: 0 })
+export const keyAbsentCompare = (key: string): Compare => ({ key, target: creation, result: equal, createRevision: 0 })
+export const keyPresentCompare = (key: string): Compare => ({
+  key,
+  target: creation,
+  result: greater,
+  createRevision: 0,
+})
 /** Holds if the key's `mod_revision` equals `revision`. A missing key has revision 0. */
-export const isUnchanged = (key: string, revision: Revision): Compare => ({
+export const modRevisionCompare = (key: string, revision: Revision): Compare => ({
   key,
   target: modification,
   result: equal,
@@ -16,8 +21,8 @@ export const isUnchanged = (key: string, revision: Revision): Compare => ({
 })
 
 /** Converts a `Precondition` to comparisons. */
-export function comparisonsOf(key: string, onlyIf: Precondition): readonly Compare[] {
+export function preconditionToCompares(key: string, onlyIf: Precondition): readonly Compare[] {
   if (onlyIf.kind === 'value') return [{ key, target: content, result: equal, value: onlyIf.value }]
-  if (onlyIf.kind === 'revision') return [isPresent(key), isUnchanged(key, onlyIf.revision)]
-  return [{ absent: isAbsent, present: isPresent }[onlyIf.kind](key)]
+  if (onlyIf.kind === 'revision') return [keyPresentCompare(key), modRevisionCompare(key, onlyIf.revision)]
+  return [{ absent: keyAbsentCompare, present: keyPresentCompare }[onlyIf.kind](key)]
 }

@@ -5,12 +5,10 @@
  */
 
 import {
-  ancestorsOf,
+  ancestorKeys,
   type Conflict,
   checkKey,
   checkPrefix,
-  checkSignal,
-  checkWatch,
   type Key,
   type Kv,
   type KvEntry,
@@ -20,15 +18,17 @@ import {
   type Revision,
   toRevision,
   toWellFormed,
+  validateAbortSignal,
+  validateWatchArguments,
 } from '@cluster/kv'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import type { ClusterClient } from './cluster-client.ts'
-import { comparisonsOf, isAbsent, isPresent } from './comparisons.ts'
+import { keyAbsentCompare, keyPresentCompare, preconditionToCompares } from './comparisons.ts'
 import { createLeases, type LeaseId, type TtlByLease } from './leases.ts'
-import { type Compare, type KeyValue, type Operation, range, txn } from './messages.ts'
+import { type Compare, type KeyValue, range, type TxnRequestOp, txn } from './messages.ts'
 import { watchLoop } from './watch-loop.ts'
 
 /** The page size of a range. All pages are read at the same revision. */
@@ -69,10 +69,10 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
   const conflict = async (key: Key, found: KeyValue | undefined): Promise<Result<Revision, Conflict>> =>
     err({ kind: 'conflict', key, found: await readEntry(found) })
 
-  const write = async (key: Key, compare: readonly Compare[], operation: Operation, signal?: AbortSignal) => {
-    const above = mayReadAncestors ? ancestorsOf(key).slice(-directoriesMax).map(onWire) : []
+  const write = async (key: Key, compare: readonly Compare[], operation: TxnRequestOp, signal?: AbortSignal) => {
+    const above = mayReadAncestors ? ancestorKeys(key).slice(-directoriesMax).map(onWire) : []
     const request = {
-      compare: [...above.map(isAbsent), ...compare],
+      compare: [...above.map(keyAbsentCompare), ...compare],
       success: [operation],
       failure: [onWire(key), ...above].map((key) => ({ range: { key } })),
     }
@@ -93,7 +93,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
       if (revision !== undefined) return ok(revision)
     }
     const lease: LeaseId = ttlSeconds === undefined ? 0n : await unlessAborted(leases.take(ttlSeconds), signal)
-    const compare = onlyIf === undefined ? [] : comparisonsOf(wire, onlyIf)
+    const compare = onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf)
     const written = await write(key, compare, { put: { key: wire, value, lease } }, signal)
     if (!written.ok) return written
     if (ttlSeconds === undefined) leases.forget(wire)
@@ -104,7 +104,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
   return {
     async range(prefix, signal) {
       checkPrefix(prefix)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       const { key: first, rangeEnd } = below(prefix)
       const { revision, found, ...read } = await readRange(members, first, rangeEnd, signal)
       clusterId = read.clusterId
@@ -114,7 +114,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
 
     async get(key, signal) {
       checkKey(key)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       const { kvs } = await members.call(range, { key: onWire(key) }, { isIdempotent: true, signal })
       return readEntry(kvs[0])
     },
@@ -139,7 +139,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
       const { onlyIf, signal } = parseDeleteOptions(key, options)
       const wire = onWire(key)
       const request = {
-        compare: [isPresent(wire), ...(onlyIf === undefined ? [] : comparisonsOf(wire, onlyIf))],
+        compare: [keyPresentCompare(wire), ...(onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf))],
         success: [{ delete: { key: wire } }],
         failure: [{ range: { key: wire } }],
       }
@@ -151,7 +151,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
 
     async deletePrefix(prefix, signal) {
       checkPrefix(prefix)
-      checkSignal(signal)
+      validateAbortSignal(signal)
       const itself = prefix === '/' ? [] : [{ delete: { key: onWire(prefix) } }]
       const success = [...itself, { delete: below(prefix) }]
       const { header } = await members.call(txn, { success }, { isIdempotent: false, signal })
@@ -159,7 +159,7 @@ export function createEtcd3Kv(members: ClusterClient, context: ClientContext): K
     },
 
     async *watch(prefix, after, signal, { needsExpiry = () => true } = {}) {
-      checkWatch(prefix, after, signal)
+      validateWatchArguments(prefix, after, signal)
       const { key: first, rangeEnd: end } = below(prefix)
       const shared = { ...context, members, leases }
       yield* watchLoop({ ...shared, first, end, keyOf: fromWire, after, clusterId, needsExpiry, signal })

@@ -5,7 +5,7 @@
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, isClusterError, type Random } from '@cluster/prelude'
 import type { ClusterClient } from './cluster-client.ts'
-import { isUnchanged } from './comparisons.ts'
+import { modRevisionCompare } from './comparisons.ts'
 import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
 
 export type LeaseId = bigint
@@ -140,7 +140,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
     const remove = async ([key, member]: readonly [Key, Member]): Promise<void> => {
       // Forget the key before the delete, so that a concurrent refresh writes it again.
       keys.delete(key)
-      const request = { compare: [isUnchanged(key, member.revision)], success: [{ delete: { key } }] }
+      const request = { compare: [modRevisionCompare(key, member.revision)], success: [{ delete: { key } }] }
       try {
         await members.call(txn, request, { isIdempotent: true })
       } catch {

@@ -3,7 +3,7 @@
  * invalid sort order, crash etcd 3.4.
  * @see docs/rules/etcd-v3.md §2
  */
-import { field, type InputOf, message, method, type ValueOf } from '@cluster/grpc'
+import { type DecodedMessage, field, type MessageInit, message, method } from '@cluster/grpc'
 
 const header = message('ResponseHeader', { clusterId: field.id(1), revision: field.int64(3) })
 
@@ -15,7 +15,7 @@ const keyValueFields = {
   lease: field.id(6),
 } as const
 const keyValue = message('KeyValue', keyValueFields)
-export type KeyValue = ValueOf<typeof keyValueFields>
+export type KeyValue = DecodedMessage<typeof keyValueFields>
 
 const rangeRequest = message('RangeRequest', {
   key: field.text(1),
@@ -43,14 +43,14 @@ const compareFields = {
   modRevision: field.optional(field.int64(6)),
   value: field.optional(field.text(7)),
 } as const
-export type Compare = InputOf<typeof compareFields>
+export type Compare = MessageInit<typeof compareFields>
 
 const operationFields = {
   range: field.message(1, () => rangeRequest),
   put: field.message(2, () => putRequest),
   delete: field.message(3, () => deleteRequest),
 } as const
-export type Operation = InputOf<typeof operationFields>
+export type TxnRequestOp = MessageInit<typeof operationFields>
 const operation = message('RequestOp', operationFields)
 
 const txnRequest = message('TxnRequest', {
@@ -83,7 +83,7 @@ const eventFields = {
   kv: field.message(2, () => keyValue),
   prevKv: field.message(3, () => keyValue),
 } as const
-export type Event = ValueOf<typeof eventFields>
+export type Event = DecodedMessage<typeof eventFields>
 const watchResponseFields = {
   header: field.message(1, () => header),
   created: field.bool(3),
@@ -92,7 +92,7 @@ const watchResponseFields = {
   cancelReason: field.text(6),
   events: field.repeated(field.message(11, () => message('Event', eventFields))),
 } as const
-export type WatchResponse = ValueOf<typeof watchResponseFields>
+export type WatchResponse = DecodedMessage<typeof watchResponseFields>
 
 const leaseAnswer = message('LeaseKeepAliveResponse', { id: field.id(2), ttl: field.int64(3) })
 const leaseId = message('LeaseKeepAliveRequest', { id: field.id(1) })

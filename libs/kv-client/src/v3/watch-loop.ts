@@ -8,7 +8,7 @@ import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@clu
 import { jitteredBackoffMs } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
-import { watchRetry } from '../failover.ts'
+import { watchRetryPolicy } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import type { LeaseId, Leases } from './leases.ts'
@@ -69,11 +69,11 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       if (!(error instanceof KvError) || isFinal(error)) throw error
       endpoints.failed(endpoint)
       // A long-lived stream resets the backoff, however it ended.
-      if (clock.monotonicMs() - openedAtMs > watchRetry.maxMs) failuresInRow = 0
+      if (clock.monotonicMs() - openedAtMs > watchRetryPolicy.maxMs) failuresInRow = 0
       failuresInRow += 1
       log.debug('watch cut', { endpoint, reason: error.message, next })
-      if (failuresInRow >= watchRetry.failuresMax) throw error
-      await clock.sleep(jitteredBackoffMs(watchRetry, failuresInRow - 1, random), signal)
+      if (failuresInRow >= watchRetryPolicy.failuresMax) throw error
+      await clock.sleep(jitteredBackoffMs(watchRetryPolicy, failuresInRow - 1, random), signal)
     }
   }
 }

@@ -4,31 +4,31 @@
 import { decide, etcdV2Rules, type Principal, parseAuthorization, principalOf, type User } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import type { Access, Authorizer, Permission } from '../http/api-ports.ts'
+import type { AuthorizationResult, Authorizer, RequiredAccess } from '../http/api-ports.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { PasswordChecker } from './passwords.ts'
-import { type AuthRecords, countedReads } from './records.ts'
+import { type AuthRecords, countAuthReadsInStats } from './records.ts'
 
 export type AuthorizerOptions = {
   readonly replica: Replica
   readonly records: AuthRecords
   readonly passwords: PasswordChecker
   /** Called for each refusal, with a description of the rule. */
-  readonly onRefusal?: (refusal: Refusal) => void
+  readonly onRefusal?: (refusal: AccessDenial) => void
 }
 
-export type Refusal = { readonly principal: Principal; readonly access: Access; readonly rule: string }
+export type AccessDenial = { readonly principal: Principal; readonly access: RequiredAccess; readonly rule: string }
 
 /**
  * Creates the authorizer for a replica's auth records. While auth is disabled, a check only compares the store's index.
  */
 export function createAuthorizer({ replica, records, passwords, onRefusal = () => {} }: AuthorizerOptions): Authorizer {
   const { store } = replica
-  const counted = countedReads(records, store)
+  const counted = countAuthReadsInStats(records, store)
   const rules = etcdV2Rules((name) => counted.roleOf(name))
   const uncountedRules = etcdV2Rules((name) => records.roleOf(name))
 
-  const permissionOf = (principal: Principal, access: Access): Permission => {
+  const permissionOf = (principal: Principal, access: RequiredAccess): AuthorizationResult => {
     const decision = decide(principal, access, rules)
     if (decision.kind === 'allow') return 'allowed'
     onRefusal({ principal, access, rule: decision.rule })

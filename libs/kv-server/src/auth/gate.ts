@@ -13,7 +13,7 @@ import type { ByteString } from '@cluster/prelude'
  * keys
  * request with a password has its user's rights instead.
  */
-export type Gate = (
+export type ClientAccessFilter = (
   client: Pick<Exchange, 'peer' | 'method'>,
 ) => ((request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined) | undefined
 
@@ -23,7 +23,7 @@ export const createValueLookup =
     store.valueOf(`/1${key}`)
 
 /** Describes a keys request for the access check. @param command undefined for a read or a watch */
-export function describeRequest(
+export function toAccessCheckRequest(
   store: Store,
   path: StorePath,
   command: Command | undefined,

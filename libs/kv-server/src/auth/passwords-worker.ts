@@ -10,7 +10,7 @@ export type PasswordTask =
 export type PasswordTaskDone = { readonly id: number; readonly result: string | boolean }
 
 /** The part of a MessagePort that is used. */
-export interface PasswordsPort {
+export interface PasswordWorkerMessagePort {
   on(event: 'message', listen: (task: PasswordTask) => void): unknown
   postMessage(done: PasswordTaskDone): void
 }
@@ -19,7 +19,7 @@ export interface PasswordsPort {
 const warmingCost = 4
 
 /** Serves tasks until the thread ends. */
-export function runPasswordsWorker(port: PasswordsPort): void {
+export function runPasswordsWorker(port: PasswordWorkerMessagePort): void {
   hashPassword('', warmingCost)
   port.on('message', (task) => port.postMessage({ id: task.id, result: resultOf(task) }))
 }

@@ -11,7 +11,7 @@ import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import { processTimers, type Timers } from '@cluster/replica/parts'
 import { createPasswordCheckQueue } from './password-check-queue.ts'
-import { createRefusalQueue } from './refusal-queue.ts'
+import { createAuthFailureThrottle } from './refusal-queue.ts'
 
 /** Hashes passwords and compares them with hashes. Passwords are bytes, one character each. */
 export interface PasswordHasher {
@@ -29,7 +29,7 @@ export interface PasswordHasher {
 export type PasswordCheckResult = 'right' | 'wrong' | 'unchecked'
 
 /** The client that sent a password. Its address is read only if the password has to be hashed. */
-export type PasswordSource = Pick<Exchange, 'peer'>
+export type PasswordSender = Pick<Exchange, 'peer'>
 
 export interface PasswordChecker {
   /**
@@ -41,7 +41,7 @@ export interface PasswordChecker {
     user: ByteString,
     password: ByteString,
     hash: string | undefined,
-    source: PasswordSource,
+    source: PasswordSender,
     settle: (finding: PasswordCheckResult) => void,
   ): void
 }
@@ -97,7 +97,7 @@ export function createPasswordChecker({
   /** The number of pending checks for each address and user. */
   const openCounts = new Map<string, number>()
   const line = createPasswordCheckQueue<Check>()
-  const answerLater = createRefusalQueue({ timers, monotonicMs })
+  const answerLater = createAuthFailureThrottle({ timers, monotonicMs })
   let comparedNow = 0
   let lastHashMs = 0
 

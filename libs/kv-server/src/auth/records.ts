@@ -1,11 +1,11 @@
 /** Users, roles and the auth flag in the store, below `/2`, in etcd's form (docs/rules/etcd-v2.md §4.1). */
 import {
+  type KeyPatterns,
   noPermissions,
-  type Patterns,
   type Permissions,
   type Role,
-  rootName,
   rootRole,
+  rootUserName,
   type User,
   withRootRole,
 } from '@cluster/auth'
@@ -13,17 +13,17 @@ import {
   escapeGoJson,
   type FieldReader,
   type GoJson,
-  goString,
-  goStrings,
   parseFirstGoJson,
   parseGoJson,
   readGoFields,
+  stringFieldReader,
+  stringSliceFieldReader,
 } from '@cluster/go-text'
 import type { Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
-export const authPath = '/2'
-export const enabledPath = '/2/enabled'
+export const authRootKey = '/2'
+export const authEnabledKey = '/2/enabled'
 export const usersPath = '/2/users'
 export const rolesPath = '/2/roles'
 export const userPath = (name: ByteString): StorePath => `${usersPath}/${name}`
@@ -55,14 +55,14 @@ export function createAuthRecords(store: Store): AuthRecords {
       return flag() === 'true'
     },
     userOf: (name) => (isPathElement(name) ? users(name) : undefined),
-    roleOf: (name) => (name === rootName ? rootRole : isPathElement(name) ? roles(name) : undefined),
+    roleOf: (name) => (name === rootUserName ? rootRole : isPathElement(name) ? roles(name) : undefined),
     userNames: () => visible(store.childrenOf(usersPath)),
-    roleNames: () => [...visible(store.childrenOf(rolesPath)), rootName].sort(),
+    roleNames: () => [...visible(store.childrenOf(rolesPath)), rootUserName].sort(),
   }
 }
 
 /** Wraps the auth records so that each read counts in `/v2/stats/store`, as in etcd (docs/rules/etcd-v2.md §3.2). */
-export function countedReads(records: AuthRecords, store: Store): AuthRecords {
+export function countAuthReadsInStats(records: AuthRecords, store: Store): AuthRecords {
   const counted = <Value>(value: Value | undefined): Value | undefined => {
     store.countRead(value !== undefined)
     return value
@@ -73,7 +73,7 @@ export function countedReads(records: AuthRecords, store: Store): AuthRecords {
       return counted(flag()) === 'true'
     },
     userOf: (name) => counted(records.userOf(name)),
-    roleOf: (name) => (name === rootName ? rootRole : counted(records.roleOf(name))),
+    roleOf: (name) => (name === rootUserName ? rootRole : counted(records.roleOf(name))),
     userNames: () => {
       counted(store.childrenOf(usersPath))
       return records.userNames()
@@ -91,7 +91,7 @@ function createFlag(store: Store): () => ByteString | undefined {
   let value: ByteString | undefined
   return () => {
     if (store.index !== readAtIndex) {
-      value = store.valueOf(enabledPath)
+      value = store.valueOf(authEnabledKey)
       readAtIndex = store.index
     }
     return value
@@ -155,11 +155,11 @@ function readUser(value: GoJson): UserFields | undefined {
   const misfit = readGoFields(
     value,
     {
-      user: goString((user) => set({ user })),
-      password: goString((password) => set({ password })),
-      roles: goStrings((roles) => set({ roles })),
-      grant: goStrings((grant) => set({ grant: grant ?? [] })),
-      revoke: goStrings((revoke) => set({ revoke: revoke ?? [] })),
+      user: stringFieldReader((user) => set({ user })),
+      password: stringFieldReader((password) => set({ password })),
+      roles: stringSliceFieldReader((roles) => set({ roles })),
+      grant: stringSliceFieldReader((grant) => set({ grant: grant ?? [] })),
+      revoke: stringSliceFieldReader((revoke) => set({ revoke: revoke ?? [] })),
     },
     'auth.User',
   )
@@ -177,7 +177,7 @@ function readRole(value: GoJson): Role | undefined {
   const misfit = readGoFields(
     value,
     {
-      role: goString((name) => {
+      role: stringFieldReader((name) => {
         role = { ...role, name }
       }),
       permissions: (field) =>
@@ -218,10 +218,10 @@ function readPermissions(
     readGoFields(
       field,
       {
-        read: goStrings((read) => {
+        read: stringSliceFieldReader((read) => {
           permissions = { ...permissions, read }
         }),
-        write: goStrings((write) => {
+        write: stringSliceFieldReader((write) => {
           permissions = { ...permissions, write }
         }),
       },
@@ -245,7 +245,7 @@ function decodeRole(json: ByteString): Role | undefined {
 }
 
 const renderText = (text: ByteString): ByteString => `"${escapeGoJson(text)}"`
-const renderList = (list: Patterns): ByteString => (list === null ? 'null' : `[${list.map(renderText).join()}]`)
+const renderList = (list: KeyPatterns): ByteString => (list === null ? 'null' : `[${list.map(renderText).join()}]`)
 
 /** The stored form of a user. */
 export const encodeUser = ({ name, passwordHash, roles }: User): ByteString =>

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
 import { createStandingClock } from '../../test/test-clocks.ts'
-import { createRefusalQueue } from './refusal-queue.ts'
+import { createAuthFailureThrottle } from './refusal-queue.ts'
 
 it('refusals leave when they are due, in their order, and a thousand a second at most', () => {
   const clock = createStandingClock()
-  const answerLater = createRefusalQueue(clock)
+  const answerLater = createAuthFailureThrottle(clock)
   const left: number[] = []
   for (let count = 0; count < 5000; count += 1) answerLater(300, () => left.push(count))
   clock.pass(299)
@@ -18,7 +18,7 @@ it('refusals leave when they are due, in their order, and a thousand a second at
 
 it('a single refusal is sent as soon as it is due', () => {
   const clock = createStandingClock()
-  const answerLater = createRefusalQueue(clock)
+  const answerLater = createAuthFailureThrottle(clock)
   const leftAt: number[] = []
   for (const dueMs of [300, 350]) answerLater(dueMs, () => leftAt.push(clock.monotonicMs()))
   for (let ms = 0; ms < 400; ms += 1) clock.pass(1)

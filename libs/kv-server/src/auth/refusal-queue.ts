@@ -11,10 +11,10 @@ const pauseMs = 16
 /** Sent responses are removed from the front of the queue once there are this many. */
 const forgottenFrom = 1024
 
-export type RefusalQueueOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
+export type AuthFailureThrottleOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }
 
 /** Returns the function that queues the response to a failed login. Responses are sent in the order of queueing. */
-export function createRefusalQueue({ timers, monotonicMs }: RefusalQueueOptions) {
+export function createAuthFailureThrottle({ timers, monotonicMs }: AuthFailureThrottleOptions) {
   let line: { readonly dueMs: number; readonly answer: () => void }[] = []
   let next = 0
   let isScheduled = false

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type Dns, discoverBySrv, ownSrvUrl } from './by-srv.ts'
+import { type Dns, discoverBySrv, findOwnSrvPeerUrl } from './by-srv.ts'
 
 const notFound = () => Promise.reject(Object.assign(new Error('no such name'), { code: 'ENOTFOUND' }))
 const records: Record<string, Awaited<ReturnType<Dns['services']>>> = {
@@ -15,7 +15,7 @@ const dns: Dns = {
   addresses: async (host) => (host === 'a.example' ? [{ address: '10.0.0.1' }] : notFound()),
 }
 const urls = ['http://a.example:2380', 'http://b.example:2380']
-const own = (...peerUrls: string[]) => ownSrvUrl(urls, { name: 'n', peerUrls }, dns)
+const own = (...peerUrls: string[]) => findOwnSrvPeerUrl(urls, { name: 'n', peerUrls }, dns)
 
 it('gives all members the same list, also with a name that has no address yet', async () => {
   expect(await discoverBySrv('example', dns)).toEqual(urls)

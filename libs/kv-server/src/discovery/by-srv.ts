@@ -1,6 +1,6 @@
 /** The members of a cluster as SRV records of a domain, one record each. Rules: docs/rules/etcd-v2.md §5.5. */
 import { lookup, resolveSrv } from 'node:dns/promises'
-import { errnoOf, hostOf } from '@cluster/http'
+import { systemErrorCode, urlHostname } from '@cluster/http'
 import { KvServerError } from '../errors.ts'
 
 /** DNS lookups. Both functions reject if they find no record. */
@@ -30,7 +30,7 @@ export async function discoverBySrv(domain: string, dns: Dns): Promise<readonly 
         if (URL.canParse(url)) urls.add(url)
       }
     } catch (error) {
-      failures.push(`; ${service}: ${errnoOf(error)}`)
+      failures.push(`; ${service}: ${systemErrorCode(error)}`)
     }
   }
   if (urls.size > 0) return [...urls].sort()
@@ -44,7 +44,7 @@ export async function discoverBySrv(domain: string, dns: Dns): Promise<readonly 
  *
  * @throws KvServerError `kv-server/discovery-failed`
  */
-export async function ownSrvUrl(
+export async function findOwnSrvPeerUrl(
   urls: readonly string[],
   { name, peerUrls }: { readonly name: string; readonly peerUrls: readonly string[] },
   dns: Dns,
@@ -52,8 +52,8 @@ export async function ownSrvUrl(
   const placesOf = async (url: string): Promise<readonly string[]> => {
     const { protocol, port } = new URL(url)
     // A failed lookup is ignored, because another member's name may not resolve yet.
-    const found = await dns.addresses(hostOf(url)).catch(() => [])
-    return [hostOf(url), ...found.map(({ address }) => address)].map((host) => `${protocol} ${host} ${port}`)
+    const found = await dns.addresses(urlHostname(url)).catch(() => [])
+    return [urlHostname(url), ...found.map(({ address }) => address)].map((host) => `${protocol} ${host} ${port}`)
   }
   const here = (await Promise.all(peerUrls.map(placesOf))).flat()
   const places = await Promise.all(urls.map(placesOf))

@@ -2,12 +2,12 @@
  * Discovery by token: members register in a directory of another store, the registry. The first ones to register become
  * the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
  */
-import { type HttpClient, headerOf, readText } from '@cluster/http'
+import { getHeader, type HttpClient, readText } from '@cluster/http'
 import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 import { KvServerError } from '../errors.ts'
 import { memberIdOf } from '../membership.ts'
 
-export type TokenOptions = {
+export type TokenDiscoveryOptions = {
   /** The URL of the discovery directory. */
   readonly url: string
   /** The member to register. If absent, the members are only read. */
@@ -27,7 +27,7 @@ type Candidate = {
   readonly onRegister: (id: string) => void
 }
 
-export type Discovered = {
+export type TokenDiscoveryResult = {
   /** The peer URLs of each founding member. Every member gets them in the same order. */
   readonly founders: readonly (readonly string[])[]
   readonly isFounder: boolean
@@ -53,7 +53,7 @@ const plainRead = '?quorum=false&recursive=false&sorted=false'
  *
  * @throws KvServerError `kv-server/discovery-failed`; the reason of the signal
  */
-export async function discoverByToken(options: TokenOptions): Promise<Discovered> {
+export async function discoverByToken(options: TokenDiscoveryOptions): Promise<TokenDiscoveryResult> {
   const { url, candidate, log } = options
   const own = candidate && registrationOf(candidate, url)
   let hasRegistered = candidate?.registeredAs === own?.id
@@ -88,10 +88,10 @@ const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Re
 /**
  * Reads the first N registrations, where N is the cluster size. A lagging discovery service shows fewer, never others.
  */
-async function readPlaces(options: TokenOptions) {
+async function readPlaces(options: TokenDiscoveryOptions) {
   const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
   if (!/^[1-9]\d*$/.test(size))
-    throw discoveryFailed('discovery: size key is bad', 'set _config/size to the number of members')
+    throw discoveryFailedError('discovery: size key is bad', 'set _config/size to the number of members')
   const answer = await insist(options, plainRead)
   const { nodes } = nodeOf(answer)
   const children: KeyNode[] = Array.isArray(nodes) ? nodes : []
@@ -103,16 +103,19 @@ async function readPlaces(options: TokenOptions) {
   return { size: Number(size), places, index: answer.index }
 }
 
-function foundersOf(places: readonly Registration[]): Discovered['founders'] {
+function foundersOf(places: readonly Registration[]): TokenDiscoveryResult['founders'] {
   const names = new Set<string>()
   return places.map(({ id, value }) => {
     const name = value.replace(/=.*/, '')
     const urls = value.split(',').map((pair) => pair.slice(name.length + 1))
     if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
-      throw discoveryFailed(`the key ${excerpt(id)} is not NAME=URL`, 'delete that key, or use a new discovery URL')
+      throw discoveryFailedError(
+        `the key ${excerpt(id)} is not NAME=URL`,
+        'delete that key, or use a new discovery URL',
+      )
     }
     if (names.has(name)) {
-      throw discoveryFailed(
+      throw discoveryFailedError(
         'discovery: found duplicate name',
         `two members are called ${excerpt(name)}: give each its own --name`,
       )
@@ -123,13 +126,13 @@ function foundersOf(places: readonly Registration[]): Discovered['founders'] {
 }
 
 /** Waits for a change after `index`. Errors are left for the next read to report. */
-async function changeAfter(options: TokenOptions, index: number): Promise<void> {
+async function changeAfter(options: TokenDiscoveryOptions, index: number): Promise<void> {
   const answer = await ask(options, `?recursive=true&wait=true&waitIndex=${index + 1}`).catch(() => undefined)
   const hasEvent = answer !== undefined && answer.status === 200 && answer.text !== '' && index > 0
   if (!hasEvent) await options.clock.sleep(1000, options.signal)
 }
 
-async function insist(options: TokenOptions, rest: string, value?: string): Promise<Answer> {
+async function insist(options: TokenDiscoveryOptions, rest: string, value?: string): Promise<Answer> {
   const { clock, log, signal } = options
   for (let pauseMs = 2000; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
     const answer = await ask(options, rest, value).catch((error: unknown) => describeError(error).join('; '))
@@ -142,7 +145,7 @@ async function insist(options: TokenOptions, rest: string, value?: string): Prom
 }
 
 /** Sends a request to the registry: a write if `value` is given, otherwise a read. */
-async function ask({ url, client, signal }: TokenOptions, rest: string, value?: string): Promise<Answer> {
+async function ask({ url, client, signal }: TokenDiscoveryOptions, rest: string, value?: string): Promise<Answer> {
   const write = value !== undefined && {
     method: 'PUT',
     headers: [['Content-Type', 'application/x-www-form-urlencoded'] as const],
@@ -150,15 +153,15 @@ async function ask({ url, client, signal }: TokenOptions, rest: string, value?: 
   }
   const asked = { url: url.replace(/\/+$/, '') + rest, idleTimeoutMs: watchMs, signal, ...write }
   const { status, headers, body } = await client.fetch(asked)
-  return { status, index: Number(headerOf(headers, 'x-etcd-index') ?? 0), text: await readText(body) }
+  return { status, index: Number(getHeader(headers, 'x-etcd-index') ?? 0), text: await readText(body) }
 }
 
 function nodeOf({ status, text }: Answer): KeyNode {
   const hint = 'check --discovery; a running kvd makes a new URL: curl "http://HOST:2379/new?size=3"'
   const { node, errorCode, message, cause, index } = parseOrEmpty(text)
-  if (errorCode !== undefined) throw discoveryFailed(`${errorCode}: ${message} (${cause}) [${index}]`, hint)
+  if (errorCode !== undefined) throw discoveryFailedError(`${errorCode}: ${message} (${cause}) [${index}]`, hint)
   if (node instanceof Object) return node
-  throw discoveryFailed(
+  throw discoveryFailedError(
     'discovery: bad discovery endpoint',
     `the answer (status ${status}) is not one of a store: ${hint}`,
   )
@@ -172,12 +175,12 @@ function parseOrEmpty(text: string) {
   }
 }
 
-const registeredBefore = ({ url, candidate }: TokenOptions): KvServerError =>
-  discoveryFailed(
+const registeredBefore = ({ url, candidate }: TokenDiscoveryOptions): KvServerError =>
+  discoveryFailedError(
     `member "${candidate?.name}" has previously registered with discovery service token (${url}).`,
     'check --data-dir, and that no other member has the same --initial-advertise-peer-urls. If its data is lost, replace it (kvctl member remove, kvctl member add). A new cluster needs a new discovery URL',
   )
 
 /** The error for a failed discovery, worded as in etcd. */
-export const discoveryFailed = (reason: string, hint: string): KvServerError =>
+export const discoveryFailedError = (reason: string, hint: string): KvServerError =>
   new KvServerError('kv-server/discovery-failed', `failed to join discovery cluster (${reason})`, { hint })

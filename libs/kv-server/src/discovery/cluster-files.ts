@@ -16,9 +16,9 @@ type Notes = {
 }
 
 /** Whether a member has run on this data directory. */
-export const hasLog = (directory: string): boolean => existsSync(join(directory, 'log'))
+export const hasRaftLog = (directory: string): boolean => existsSync(join(directory, 'log'))
 
-export const hasProxyFolder = (directory: string): boolean => existsSync(join(directory, 'proxy'))
+export const hasProxyDirectory = (directory: string): boolean => existsSync(join(directory, 'proxy'))
 
 /** Returns undefined if the file does not exist. @throws KvServerError `kv-server/data-directory` */
 export function readClusterFile<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {

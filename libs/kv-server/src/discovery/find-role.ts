@@ -3,18 +3,18 @@
  * precedence over the settings. Rules: docs/rules/etcd-v2.md §5.1 to §5.5.
  */
 import { join } from 'node:path'
-import { type ClientTls, createHttpClient, throughWebProxy } from '@cluster/http'
+import { type ClientTls, createHttpClient, withHttpProxy } from '@cluster/http'
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { MemberSettings } from '../bootstrap.ts'
 import { KvServerError } from '../errors.ts'
-import { findCluster } from '../join-cluster.ts'
-import { discoverBySrv, ownSrvUrl, systemDns } from './by-srv.ts'
-import { type Discovered, discoverByToken, discoveryFailed } from './by-token.ts'
-import { hasLog, hasProxyFolder, readClusterFile, writeClusterFile } from './cluster-files.ts'
+import { fetchClusterToJoin } from '../join-cluster.ts'
+import { discoverBySrv, findOwnSrvPeerUrl, systemDns } from './by-srv.ts'
+import { discoverByToken, discoveryFailedError, type TokenDiscoveryResult } from './by-token.ts'
+import { hasProxyDirectory, hasRaftLog, readClusterFile, writeClusterFile } from './cluster-files.ts'
 
 /** The source of the initial member list. */
-export type ClusterSource =
+export type InitialClusterSource =
   /** The peer URLs of each member. */
   | { readonly kind: 'list'; readonly members: readonly (readonly string[])[] }
   | { readonly kind: 'srv'; readonly domain: string }
@@ -26,12 +26,12 @@ export type ClusterSource =
       readonly whenFull: 'proxy' | 'exit'
     }
 
-export type RoleOptions = {
+export type MemberOrProxyOptions = {
   /** The data directory. Its parent must exist. */
   readonly directory: string
   readonly name: string
   readonly peerUrls: readonly string[]
-  readonly source: ClusterSource
+  readonly source: InitialClusterSource
   /** `join`: the cluster runs, and this member was added to it. */
   readonly intent: 'found' | 'join' | 'proxy'
   readonly peerTls?: ClientTls | undefined
@@ -40,16 +40,16 @@ export type RoleOptions = {
   readonly signal: AbortSignal
 }
 
-export type FoundRole =
+export type MemberOrProxyRole =
   /** Run as a member; `member` holds the settings for `openServer`. */
   | { readonly kind: 'member'; readonly member: Partial<MemberSettings> }
   /** Run as a proxy; `peerUrls` is passed to `openProxy`. */
   | { readonly kind: 'proxy'; readonly peerUrls: readonly string[] }
 
-/** @throws KvServerError `kv-server/data-directory`, `kv-server/discovery-failed`, and as `findCluster` */
-export async function findRole(options: RoleOptions): Promise<FoundRole> {
+/** @throws KvServerError `kv-server/data-directory`, `kv-server/discovery-failed`, and as `fetchClusterToJoin` */
+export async function decideMemberOrProxy(options: MemberOrProxyOptions): Promise<MemberOrProxyRole> {
   const { directory, source, intent, log = silentLogger } = options
-  if (hasLog(directory)) return memberAgain(options)
+  if (hasRaftLog(directory)) return memberAgain(options)
   const remembered = readClusterFile(directory, 'proxy/cluster')?.PeerURLs
   if (Array.isArray(remembered) && remembered.length > 0) {
     log.info(`proxy: using peer urls from cluster file ${join(directory, 'proxy/cluster')}`)
@@ -60,14 +60,14 @@ export async function findRole(options: RoleOptions): Promise<FoundRole> {
   if (intent === 'proxy') return { kind: 'proxy', peerUrls: founders.flat() }
   if (intent === 'found' && !isFounder && source.kind === 'token') {
     if (source.whenFull === 'exit') {
-      throw discoveryFailed('discovery: cluster is full', 'use kvctl member add, or --discovery-fallback proxy')
+      throw discoveryFailedError('discovery: cluster is full', 'use kvctl member add, or --discovery-fallback proxy')
     }
     log.info('discovery cluster full, falling back to proxy')
     return { kind: 'proxy', peerUrls: founders.flat() }
   }
   // Member IDs are derived from URLs, so each founding member must use the URL by which the others know it.
   const isRenamed = source.kind === 'srv' && intent === 'found'
-  const peerUrls = isRenamed ? [await ownSrvUrl(founders.flat(), options, systemDns)] : options.peerUrls
+  const peerUrls = isRenamed ? [await findOwnSrvPeerUrl(founders.flat(), options, systemDns)] : options.peerUrls
   if (source.kind !== 'list') {
     const all = intent === 'join' ? [...founders, peerUrls] : founders
     writeClusterFile(directory, '.discovery', { ...readClusterFile(directory, '.discovery'), founders: all })
@@ -75,13 +75,19 @@ export async function findRole(options: RoleOptions): Promise<FoundRole> {
   if (intent === 'found') return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
   await using client = createHttpClient({ tls: options.peerTls })
   const others = founders.flat().filter((url) => !peerUrls.includes(url))
-  return { kind: 'member', member: { peerUrls, joins: await findCluster({ peerUrls, others, client }) } }
+  return { kind: 'member', member: { peerUrls, joins: await fetchClusterToJoin({ peerUrls, others, client }) } }
 }
 
-const tokenOf = (source: ClusterSource) => (source.kind === 'token' ? { clusterToken: source.url } : {})
+const tokenOf = (source: InitialClusterSource) => (source.kind === 'token' ? { clusterToken: source.url } : {})
 
-function memberAgain({ directory, peerUrls, source, intent, log = silentLogger }: RoleOptions): FoundRole {
-  if (hasProxyFolder(directory)) {
+function memberAgain({
+  directory,
+  peerUrls,
+  source,
+  intent,
+  log = silentLogger,
+}: MemberOrProxyOptions): MemberOrProxyRole {
+  if (hasProxyDirectory(directory)) {
     throw new KvServerError('kv-server/data-directory', 'invalid datadir. Both member and proxy directories exist.', {
       hint: `to start the member, delete ${join(directory, 'proxy')}`,
     })
@@ -97,7 +103,7 @@ function memberAgain({ directory, peerUrls, source, intent, log = silentLogger }
   return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
 }
 
-async function discover(options: RoleOptions): Promise<Discovered> {
+async function discover(options: MemberOrProxyOptions): Promise<TokenDiscoveryResult> {
   const { directory, name, peerUrls, source, intent, log = silentLogger, signal } = options
   if (source.kind === 'list') return { founders: source.members, isFounder: true }
   if (source.kind === 'srv') {
@@ -113,7 +119,7 @@ async function discover(options: RoleOptions): Promise<Discovered> {
   return await discoverByToken({
     url: source.url,
     candidate: intent === 'found' ? candidate : undefined,
-    client: source.webProxyUrl === undefined ? client : throughWebProxy(client, source.webProxyUrl),
+    client: source.webProxyUrl === undefined ? client : withHttpProxy(client, source.webProxyUrl),
     clock: systemClock,
     log,
     signal,

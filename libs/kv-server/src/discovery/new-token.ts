@@ -3,15 +3,15 @@ import { randomBytes } from 'node:crypto'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
-import { causeOfFailure } from '../v2/errors.ts'
+import { describeProposalFailure } from '../v2/errors.ts'
 
-export const newTokenPath = '/new'
+export const newDiscoveryTokenPath = '/new'
 
 const methods = ['GET', 'PUT', 'POST']
 const registryKey = '/_etcd/registry'
 
 /** Serves `/new`, which creates a discovery token. The client needs write permission for the token's key. */
-export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
+export function createDiscoveryTokenHandler(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
   return (exchange, _path, query) => {
     if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
     const form = Buffer.from(exchange.body.subarray(0, 1024)).toString()
@@ -30,7 +30,8 @@ export function createNewToken(replica: Pick<Replica, 'propose'>, authorizer: Au
       const path = `/1${key}`
       replica.propose({ kind: 'create', path, value: size, isDirectory: false, deadlineMs: undefined }, (settled) => {
         if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return respondText(exchange, 200, url)
-        const why = settled.kind === 'failed' ? causeOfFailure(settled.failure) : `${registryKey} is no directory`
+        const why =
+          settled.kind === 'failed' ? describeProposalFailure(settled.failure) : `${registryKey} is no directory`
         respondPlainError(exchange, 500, `Unable to generate token: ${why}\n`)
       })
     })

@@ -3,7 +3,7 @@ import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 
 /** The access that a request needs (docs/rules/etcd-v2.md §4.2). */
-export type Access =
+export type RequiredAccess =
   | {
       readonly kind: 'key'
       /** The decoded path after `/v2/keys` as sent: `""` for the bare path, a trailing slash counts. */
@@ -15,7 +15,7 @@ export type Access =
   | { readonly kind: 'root' }
 
 /** `unchecked`: the server was too busy to check the password, and the client should retry. */
-export type Permission = 'allowed' | 'refused' | 'unchecked'
+export type AuthorizationResult = 'allowed' | 'refused' | 'unchecked'
 
 export interface Authorizer {
   /** The auth flag as of the last applied entry. */
@@ -25,14 +25,14 @@ export interface Authorizer {
    * disabled or the password is known to be right, later when it has to be hashed first. Reading the flag counts in the
    * store's stats (§3.2), as in etcd.
    */
-  check(exchange: Exchange, access: Access, decide: (permission: Permission) => void): void
+  check(exchange: Exchange, access: RequiredAccess, decide: (permission: AuthorizationResult) => void): void
   /**
    * For watches: returns a function that tells whether the current users, roles and auth flag still allow the access.
    * Call it synchronously with `check`. It never hashes, so it returns false after a password change, and for a
    * password
    * that was sent while auth was disabled.
    */
-  holdRights(exchange: Exchange, access: Access): () => boolean
+  holdRights(exchange: Exchange, access: RequiredAccess): () => boolean
 }
 
 /** A handler for one part of the API. `path` is a decoded and cleaned byte string; `query` is raw, without `?`. */

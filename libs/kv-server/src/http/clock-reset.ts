@@ -3,9 +3,9 @@ import { byteStringOf, describeError, isClusterError } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'
 import { resetClock } from '../replica/reset-clock.ts'
 import type { Authorizer, RouteHandler } from './api-ports.ts'
-import { respondJson, respondMessage, respondMethodNotAllowed, respondNoPermission } from './plain-answers.ts'
+import { respondJson, respondJsonError, respondMethodNotAllowed, respondNoPermission } from './plain-answers.ts'
 
-export function createClockReset(replica: Replica, authorizer: Authorizer): RouteHandler {
+export function createClockResetHandler(replica: Replica, authorizer: Authorizer): RouteHandler {
   return (exchange) => {
     if (exchange.method !== 'POST') return respondMethodNotAllowed(exchange, 'POST')
     authorizer.check(exchange, { kind: 'root' }, (permission) => {
@@ -14,7 +14,7 @@ export function createClockReset(replica: Replica, authorizer: Authorizer): Rout
         (movedMs) => respondJson(exchange, 200, `${JSON.stringify({ movedMs })}\n`),
         (error: unknown) => {
           const status = isClusterError(error, 'kv-server/clocks-disagree') ? 409 : 500
-          respondMessage(exchange, status, byteStringOf(describeError(error).join('; ')))
+          respondJsonError(exchange, status, byteStringOf(describeError(error).join('; ')))
         },
       )
     })

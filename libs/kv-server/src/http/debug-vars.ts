@@ -5,14 +5,14 @@ import type { Replica } from '../replica/replica.ts'
 import { respondMethodNotAllowed } from './plain-answers.ts'
 
 /** Facts about the process, supplied by the application. */
-export type ProcessFacts = {
+export type ExpvarProcessInfo = {
   readonly commandLine: readonly string[]
   readonly fileDescriptorsMax: number
   /** Memory statistics in bytes, by Go's names (`HeapAlloc`, `Sys` …). */
   readonly memory: () => Readonly<Record<string, number>>
 }
 
-export function respondDebugVars(exchange: Exchange, replica: Replica, facts: ProcessFacts): void {
+export function respondDebugVars(exchange: Exchange, replica: Replica, facts: ExpvarProcessInfo): void {
   if (exchange.method !== 'GET') {
     respondMethodNotAllowed(exchange, 'GET')
     return

@@ -6,28 +6,28 @@ import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
 import { processTimers, type Timers } from '@cluster/replica/parts'
-import { createValueLookup, type Gate } from '../auth/gate.ts'
-import { createNewToken, newTokenPath } from '../discovery/new-token.ts'
+import { type ClientAccessFilter, createValueLookup } from '../auth/gate.ts'
+import { createDiscoveryTokenHandler, newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeysHandler } from '../v2/keys.ts'
 import { respondMachines } from '../v2/machines.ts'
-import { decodeEscapes, hasControlCharacter, isPlainPath, respondMoved } from '../v2/paths.ts'
-import { createStats } from '../v2/stats.ts'
+import { decodeEscapes, hasControlCharacter, isCleanUnescapedPath, respondMoved } from '../v2/paths.ts'
+import { createStatsHandlers } from '../v2/stats.ts'
 import type { Authorizer, RouteHandler } from './api-ports.ts'
-import { createClockReset } from './clock-reset.ts'
+import { createClockResetHandler } from './clock-reset.ts'
 import { createCors } from './cors.ts'
-import { type ProcessFacts, respondDebugVars } from './debug-vars.ts'
-import { createHealth } from './health.ts'
-import { type LogLevel, respondLocalLog } from './local-log.ts'
+import { type ExpvarProcessInfo, respondDebugVars } from './debug-vars.ts'
+import { createHealthHandler } from './health.ts'
+import { handleSetLogLevel, type LogLevel } from './local-log.ts'
 import { createApiMetrics, type MetricsText, respondMetrics } from './metrics.ts'
-import { respondBadRequest, respondMessage, respondNotFound } from './plain-answers.ts'
+import { respondBadRequest, respondJsonError, respondNotFound } from './plain-answers.ts'
 import { respondStatus } from './status.ts'
 import { etcdVersion, respondVersion } from './version.ts'
 
-export type HandlerOptions = {
+export type ClientApiHandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
-  readonly gate?: Gate | undefined
+  readonly gate?: ClientAccessFilter | undefined
   /** Serves `/v2/members` and its subpaths. */
   readonly members: RouteHandler
   /** Serves `/v2/auth/enable`, `/v2/auth/users`, `/v2/auth/roles` and what is below the last two. */
@@ -39,7 +39,7 @@ export type HandlerOptions = {
   /** Counts requests. Its metrics must be among those that `renderMetrics` shows. */
   readonly meter?: Meter | undefined
   readonly setLogLevel: (level: LogLevel) => void
-  readonly processFacts: ProcessFacts
+  readonly processFacts: ExpvarProcessInfo
   /** Allowed CORS origins; `*` allows all. */
   readonly corsOrigins?: readonly string[] | undefined
   /** The server version that `/version` reports. */
@@ -52,7 +52,7 @@ export type HandlerOptions = {
 }
 
 /** Answers every request on the client port. */
-export function createHandler({
+export function createClientApiHandler({
   replica,
   authorizer,
   gate,
@@ -68,25 +68,25 @@ export function createHandler({
   utcOffsetMinutes = (timeMs) => -new Date(timeMs).getTimezoneOffset(),
   healthTimeoutMs,
   timers = processTimers,
-}: HandlerOptions): ExchangeHandler {
+}: ClientApiHandlerOptions): ExchangeHandler {
   const metrics = createApiMetrics(meter)
   const keys = createKeysHandler({ replica, authorizer, gate, timers, events: metrics })
-  const stats = createStats({ replica, name, utcOffsetMinutes })
-  const health = createHealth({ timeoutMs: healthTimeoutMs, replica, timers })
+  const stats = createStatsHandlers({ replica, name, utcOffsetMinutes })
+  const health = createHealthHandler({ timeoutMs: healthTimeoutMs, replica, timers })
   const withOrigin = createCors(corsOrigins)
 
   const routes: ReadonlyMap<ByteString, RouteHandler> = new Map<ByteString, RouteHandler>([
     ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
     ['/health', health],
     ['/status', (exchange) => respondStatus(exchange, replica)],
-    ['/clock/reset', createClockReset(replica, authorizer)],
-    [newTokenPath, createNewToken(replica, authorizer)],
+    ['/clock/reset', createClockResetHandler(replica, authorizer)],
+    [newDiscoveryTokenPath, createDiscoveryTokenHandler(replica, authorizer)],
     ['/v2/machines', (exchange) => respondMachines(exchange, replica.store)],
     ['/v2/stats/self', stats.self],
     ['/v2/stats/leader', stats.leader],
     ['/v2/stats/store', stats.store],
     ['/debug/vars', (exchange) => respondDebugVars(exchange, replica, processFacts)],
-    ['/config/local/log', (exchange) => respondLocalLog(exchange, setLogLevel)],
+    ['/config/local/log', (exchange) => handleSetLogLevel(exchange, setLogLevel)],
     [
       '/metrics',
       (exchange) => {
@@ -118,7 +118,7 @@ export function createHandler({
       createValueLookup(replica.store),
     )
     if (refusal === undefined) partOf(path)(exchange, path, query)
-    else respondMessage(exchange, 401, refusal)
+    else respondJsonError(exchange, 401, refusal)
   }
 
   return (asked) => {
@@ -126,7 +126,7 @@ export function createHandler({
     const mark = target.indexOf('?')
     const sent = mark === -1 ? target : target.slice(0, mark)
     const query = mark === -1 ? '' : target.slice(mark + 1)
-    const isPlain = isPlainPath(sent)
+    const isPlain = isCleanUnescapedPath(sent)
     const path = isPlain ? sent : decodePath(sent)
     // etcd's HTTP server rejects malformed URLs before any handler runs, so they get no CORS or OPTIONS handling.
     if (path === undefined || (query !== '' && hasControlCharacter(query))) {

@@ -8,7 +8,7 @@ import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
 import { respondMethodNotAllowed, respondPlainError, respondText } from './plain-answers.ts'
 
-export type HealthOptions = {
+export type HealthHandlerOptions = {
   readonly replica: Replica
   readonly timers: Timers
   /** How long the probe's no-op log entry may take to be applied, in milliseconds. */
@@ -18,7 +18,11 @@ export type HealthOptions = {
 /** A no-op: it expires the keys that were due in 1970. */
 const nothingToDo: Command = { kind: 'sync', timeMs: 0 }
 
-export function createHealth({ replica, timers, timeoutMs = 1000 }: HealthOptions): (exchange: Exchange) => void {
+export function createHealthHandler({
+  replica,
+  timers,
+  timeoutMs = 1000,
+}: HealthHandlerOptions): (exchange: Exchange) => void {
   /** The probes that wait for the pending entry. Concurrent probes share one. */
   let waiting: ((isHealthy: boolean) => void)[] | undefined
 

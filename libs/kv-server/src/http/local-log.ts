@@ -1,8 +1,8 @@
 /** `/config/local/log`: sets this member's log level. Needs no permission, as in etcd: see docs/compatibility. */
-import { goString, parseFirstGoJson, readGoFields } from '@cluster/go-text'
+import { parseFirstGoJson, readGoFields, stringFieldReader } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { respondMessage, respondMethodNotAllowed } from './plain-answers.ts'
+import { respondJsonError, respondMethodNotAllowed } from './plain-answers.ts'
 import { bodyText } from './request-body.ts'
 
 /** etcd's log levels, from least to most verbose. */
@@ -33,7 +33,7 @@ const levels: Readonly<Record<string, LogLevel>> = {
 }
 
 /** Parses `{"Level":"INFO"}` and passes the level to `setLevel`. */
-export function respondLocalLog(exchange: Exchange, setLevel: (level: LogLevel) => void): void {
+export function handleSetLogLevel(exchange: Exchange, setLevel: (level: LogLevel) => void): void {
   if (exchange.method !== 'PUT') {
     respondMethodNotAllowed(exchange, 'PUT')
     return
@@ -42,16 +42,16 @@ export function respondLocalLog(exchange: Exchange, setLevel: (level: LogLevel) 
   const body = bodyText(exchange)
   if (body === undefined) return
   const json = parseFirstGoJson(body)
-  const readName = goString((text) => {
+  const readName = stringFieldReader((text) => {
     name = text
   })
   if (!json.ok || readGoFields(json.value, { Level: readName }, '') !== undefined) {
-    respondMessage(exchange, 400, 'Invalid json body')
+    respondJsonError(exchange, 400, 'Invalid json body')
     return
   }
   const level = levels[name.toUpperCase()]
   if (level === undefined) {
-    respondMessage(exchange, 400, `Invalid log level ${name}`)
+    respondJsonError(exchange, 400, `Invalid log level ${name}`)
     return
   }
   setLevel(level)

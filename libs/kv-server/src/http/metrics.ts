@@ -4,12 +4,12 @@
  */
 import type { Exchange } from '@cluster/http'
 import type { Meter } from '@cluster/prelude'
-import type { KeysEvents } from '../v2/keys.ts'
+import type { KeysMetricsHooks } from '../v2/keys.ts'
 
 /** The rendered metrics and their content type. */
 export type MetricsText = { readonly contentType: string; readonly text: string }
 
-export type ApiMetrics = KeysEvents & {
+export type ApiMetrics = KeysMetricsHooks & {
   /** Adds the counts since the last flush to the meter. */
   readonly flush: () => void
 }

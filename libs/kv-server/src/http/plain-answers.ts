@@ -5,7 +5,7 @@
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import type { Permission } from './api-ports.ts'
+import type { AuthorizationResult } from './api-ports.ts'
 
 const plainText = 'Content-Type: text/plain; charset=utf-8\r\n'
 const plainError = `${plainText}X-Content-Type-Options: nosniff\r\n`
@@ -34,11 +34,11 @@ export const respondJson = (exchange: Exchange, status: number, body: ByteString
   exchange.respond(status, json, body)
 
 /** Answers with `{"message":…}` and no newline: the error format of all endpoints except `/v2/keys`. */
-export const respondMessage = (exchange: Exchange, status: number, message: ByteString): void =>
+export const respondJsonError = (exchange: Exchange, status: number, message: ByteString): void =>
   exchange.respond(status, json, `{"message":"${escapeGoJson(message)}"}`)
 
 /** 401 with etcd's text if access is refused; 503 if the server was too busy to check the password. */
-export function respondNoPermission(exchange: Exchange, permission: Exclude<Permission, 'allowed'>): void {
-  if (permission === 'refused') respondMessage(exchange, 401, 'Insufficient credentials')
-  else respondMessage(exchange, 503, 'The password could not be checked now, try again')
+export function respondNoPermission(exchange: Exchange, permission: Exclude<AuthorizationResult, 'allowed'>): void {
+  if (permission === 'refused') respondJsonError(exchange, 401, 'Insufficient credentials')
+  else respondJsonError(exchange, 503, 'The password could not be checked now, try again')
 }

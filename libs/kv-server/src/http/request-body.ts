@@ -1,12 +1,12 @@
 /** Reads the JSON request bodies of all endpoints except `/v2/keys`, as byte strings. */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { respondMessage } from './plain-answers.ts'
+import { respondJsonError } from './plain-answers.ts'
 
 /** Returns the whole body. If it exceeds the listener's limit, answers with an error and returns undefined. */
 export function bodyText(exchange: Exchange): ByteString | undefined {
   if (exchange.isBodyCut) {
-    respondMessage(exchange, 413, 'request body too large')
+    respondJsonError(exchange, 413, 'request body too large')
     return undefined
   }
   const { buffer, byteOffset, byteLength } = exchange.body

@@ -1,7 +1,7 @@
 /** The client URLs of the members, in the order in which a proxy tries them. Rules: docs/rules/etcd-v2.md §5.3. */
 import type { Clock, Random } from '@cluster/prelude'
 
-export type Endpoints = {
+export type ProxyEndpointPool = {
   /** The URLs that have not failed recently. */
   readonly available: () => readonly string[]
   /**
@@ -15,7 +15,11 @@ export type Endpoints = {
   readonly suspend: (url: string) => void
 }
 
-export function createEndpoints(failureWaitMs: number, clock: Pick<Clock, 'monotonicMs'>, random: Random): Endpoints {
+export function createProxyEndpointPool(
+  failureWaitMs: number,
+  clock: Pick<Clock, 'monotonicMs'>,
+  random: Random,
+): ProxyEndpointPool {
   /** For each URL, the time from which it may be tried. URLs are tried in the order of the map. */
   let fromMs = new Map<string, number>()
   const moveBack = (url: string, timeMs: number): void => {

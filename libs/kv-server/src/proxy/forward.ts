@@ -5,18 +5,18 @@ import {
   type ExchangeHandler,
   type FetchRequest,
   type FetchResponse,
+  getHeader,
   type HttpClient,
   type HttpHeaders,
-  headerOf,
+  isRequestNotSentError,
   readBytes,
-  wasNotSent,
 } from '@cluster/http'
 import { describeError, type Logger, type Meter } from '@cluster/prelude'
-import { respondMessage } from '../http/plain-answers.ts'
-import type { Endpoints } from './endpoints.ts'
+import { respondJsonError } from '../http/plain-answers.ts'
+import type { ProxyEndpointPool } from './endpoints.ts'
 
 export type ForwardOptions = {
-  readonly endpoints: Endpoints
+  readonly endpoints: ProxyEndpointPool
   readonly client: Pick<HttpClient, 'fetch'>
   readonly timeouts: Pick<FetchRequest, 'timeToConnectMs' | 'timeToSendMs' | 'timeToHeadersMs' | 'idleTimeoutMs'>
   readonly log: Logger
@@ -40,7 +40,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
 
   const drop = (exchange: Exchange, status: number, reason: string, message: string): undefined => {
     dropped.add({ proxying_error: reason })
-    respondMessage(exchange, status, `proxy: ${message}`)
+    respondJsonError(exchange, status, `proxy: ${message}`)
   }
 
   /** Returns undefined if no member answered. The client has then been sent an error, or has gone. */
@@ -62,7 +62,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
         noteFailure(url, error)
         if (signal.aborted) return undefined
         // A write that may have reached the member is not retried, because it could be applied twice.
-        if (!isRead && !wasNotSent(error)) break
+        if (!isRead && !isRequestNotSentError(error)) break
       }
     }
     if (tries === 0) return drop(exchange, 503, 'zero_endpoints', 'zero endpoints currently available')
@@ -71,7 +71,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
 
   /** Only a failure to connect suspends a member, because a client could provoke any other failure. */
   const noteFailure = (url: string, error: unknown): void => {
-    if (!wasNotSent(error)) endpoints.postpone(url)
+    if (!isRequestNotSentError(error)) endpoints.postpone(url)
     else if (endpoints.available().includes(url)) {
       endpoints.suspend(url)
       log.warn(`proxy: marked endpoint ${url} unavailable`, { reason: describeError(error).join('; ') })
@@ -101,7 +101,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
 }
 
 function passedOn(headers: HttpHeaders): HttpHeaders {
-  const named = (headerOf(headers, 'connection') ?? '').toLowerCase().split(/[\s,]+/)
+  const named = (getHeader(headers, 'connection') ?? '').toLowerCase().split(/[\s,]+/)
   return headers.filter(([name]) => !notPassedOn.test(name) && !named.includes(name.toLowerCase()))
 }
 
@@ -124,7 +124,7 @@ async function passBack(
   const head = passedOn(headers)
     .map(([name, value]) => `${name}: ${value}\r\n`)
     .join('')
-  const sizeBytes = status === 204 ? 0 : Number(headerOf(headers, 'content-length'))
+  const sizeBytes = status === 204 ? 0 : Number(getHeader(headers, 'content-length'))
   if (sizeBytes <= smallBytes) {
     const whole = await readBytes(body)
     // For HEAD, the listener sends only the body's length, so a blank body of the right size is passed.

@@ -15,15 +15,15 @@ import {
 import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
 import { writeClusterFile } from '../discovery/cluster-files.ts'
-import { newTokenPath } from '../discovery/new-token.ts'
+import { newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import { createCors } from '../http/cors.ts'
 import { decodePath } from '../http/handler.ts'
 import { respondMetrics } from '../http/metrics.ts'
 import { respondBadRequest, respondMethodNotAllowed, respondText } from '../http/plain-answers.ts'
-import { askForMembers } from '../join-cluster.ts'
+import { fetchMembersFromPeer } from '../join-cluster.ts'
 import type { ServerOptions } from '../server.ts'
 import { hasControlCharacter, respondMoved } from '../v2/paths.ts'
-import { createEndpoints, type Endpoints } from './endpoints.ts'
+import { createProxyEndpointPool, type ProxyEndpointPool } from './endpoints.ts'
 import { createForwarder } from './forward.ts'
 
 /** A timeout of 0 disables that timeout. */
@@ -69,7 +69,7 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
   const { log = silentLogger, meter = silentMeter, corsOrigins = [], failureWaitMs = 5000 } = options
   const { refreshMs = 30_000, dialTimeoutMs = 1000, writeTimeoutMs = 5000, readTimeoutMs = 0 } = options
   const client = createHttpClient({ tls: options.peerTls, log })
-  const endpoints = createEndpoints(failureWaitMs, systemClock, systemRandom)
+  const endpoints = createProxyEndpointPool(failureWaitMs, systemClock, systemRandom)
   const closed = new AbortController()
   // Each request to a peer adds a listener, and Node warns of a leak above ten.
   setMaxListeners(0, closed.signal)
@@ -115,14 +115,14 @@ export async function openProxy(options: ProxyOptions): Promise<StoreProxy> {
 const orNever = (ms: number): number => (ms === 0 || ms > timerMsMax ? Number.POSITIVE_INFINITY : ms)
 
 /** Returns the function that refreshes the member list. It never rejects: without an answer, the last list is kept. */
-function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: HttpClient, closed: AbortSignal) {
+function createRefresh(options: ProxyOptions, endpoints: ProxyEndpointPool, client: HttpClient, closed: AbortSignal) {
   const { directory, log = silentLogger } = options
   let { peerUrls } = options
   let [saved, toldFailure] = ['', '']
   const hint = 'a proxy uses --peer-trusted-ca-file, --peer-cert-file and --peer-key-file'
   const tlsHint = peerUrls.some((url) => url.startsWith('https:')) ? { hint } : {}
   const ask = async (url: string) => {
-    const { members } = await askForMembers(url, client, closed)
+    const { members } = await fetchMembersFromPeer(url, client, closed)
     const clientUrls = members.flatMap((member) => member.clientUrls)
     if (clientUrls.length === 0) throw new Error(`${url} knows no member that has started`)
     // A member that is catching up may list only removed members, so its own URL is kept too.
@@ -148,7 +148,11 @@ function createRefresh(options: ProxyOptions, endpoints: Endpoints, client: Http
   }
 }
 
-function createProxyHandler(options: ProxyOptions, endpoints: Endpoints, forward: ExchangeHandler): ExchangeHandler {
+function createProxyHandler(
+  options: ProxyOptions,
+  endpoints: ProxyEndpointPool,
+  forward: ExchangeHandler,
+): ExchangeHandler {
   const { isReadOnly = false, corsOrigins = [], renderMetrics } = options
   const withOrigin = createCors(corsOrigins)
   return (asked) => {
@@ -160,7 +164,9 @@ function createProxyHandler(options: ProxyOptions, endpoints: Endpoints, forward
     if (cleanGoPath(path) !== path) return respondMoved(exchange, cleanGoPath(path), target.slice(sent.length + 1))
     if (path === '/metrics' && renderMetrics !== undefined) return respondMetrics(exchange, renderMetrics)
     // Node would send `delete` as DELETE, and take CONNECT for a tunnel.
-    const isAllowed = isReadOnly ? method === 'GET' && path !== newTokenPath : /^(?!CONNECT$)[A-Z]+$/.test(method)
+    const isAllowed = isReadOnly
+      ? method === 'GET' && path !== newDiscoveryTokenPath
+      : /^(?!CONNECT$)[A-Z]+$/.test(method)
     if (!isAllowed) return exchange.respond(501, '', '')
     if (path !== '/v2/config/local/proxy') return forward(exchange)
     if (method !== 'GET') return respondMethodNotAllowed(exchange, 'GET')

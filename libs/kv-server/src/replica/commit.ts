@@ -1,11 +1,11 @@
 /** Writes of the server itself (users, roles, members): sends one command and waits for its result. */
-import type { Command, Outcome } from '@cluster/kv-store/v2'
+import type { Command, StoreCommandResult } from '@cluster/kv-store/v2'
 import type { ProposalFailure } from '@cluster/replica/parts'
 import { KvServerError } from '../errors.ts'
 import type { Replica } from './replica.ts'
 
 /** An internal write (users, roles, members) was not committed in time; it may still be applied. */
-export class NotCommitted extends KvServerError {
+export class NotCommittedError extends KvServerError {
   readonly failure: ProposalFailure
 
   constructor(what: string, failure: ProposalFailure) {
@@ -21,11 +21,11 @@ export class NotCommitted extends KvServerError {
  *
  * @throws NotCommitted
  */
-export function commit(replica: Replica, command: Command): Promise<Outcome> {
+export function proposeAndWait(replica: Replica, command: Command): Promise<StoreCommandResult> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
       if (settled.kind === 'applied') return resolve(settled.outcome)
-      reject(new NotCommitted(`a ${command.kind}`, settled.failure))
+      reject(new NotCommittedError(`a ${command.kind}`, settled.failure))
     })
   })
 }

@@ -1,8 +1,8 @@
 /** The replica's list of members, kept as records in the store, where etcd keeps it. */
 import type { Command, Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
-import { decodeFounders, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
-import type { Founder, LoggedChange, MembershipStore } from '@cluster/replica/parts'
+import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
+import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/parts'
 import {
   addMemberCommand,
   deleteTombstoneCommand,
@@ -29,13 +29,13 @@ export function createMembershipStore(store: Store): MembershipStore {
   }
 }
 
-const foundingCommand = ({ id, peerUrls }: Founder): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
+const foundingCommand = ({ id, peerUrls }: InitialMember): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
 
 /** As in etcd, a restored backup gets these peer URLs (docs/rules/etcd-v2.md §5.6). */
 const restoredPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
 
 /** The store commands that apply a change to the member list. */
-function commandsOf(change: LoggedChange): readonly Command[] {
+function commandsOf(change: LoggedMembershipChange): readonly Command[] {
   switch (change.kind) {
     case 'add':
       return [addMemberCommand(change.id, change.peerUrls)]
@@ -59,7 +59,7 @@ function commandsOf(change: LoggedChange): readonly Command[] {
 /**
  * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
  */
-export function memberCommandsOf({
+export function entryToMemberCommands({
   index,
   kind,
   data,
@@ -73,5 +73,5 @@ export function memberCommandsOf({
     return asked === undefined ? [] : commandsOf(asked)
   }
   if (kind !== entryKind.empty || index !== 1) return []
-  return decodeFounders(data).map(foundingCommand)
+  return decodeInitialMembers(data).map(foundingCommand)
 }

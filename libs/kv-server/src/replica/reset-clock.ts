@@ -1,7 +1,7 @@
 /** Corrects the clock that the members share for TTLs, after it has diverged from the true time. */
 import { KvServerError } from '../errors.ts'
 import { clockOffsetCommand } from './clock-offset.ts'
-import { commit } from './commit.ts'
+import { proposeAndWait } from './commit.ts'
 import type { Replica } from './replica.ts'
 
 /**
@@ -19,6 +19,6 @@ export async function resetClock(replica: Replica): Promise<number> {
     })
   }
   const [beforeMs, offsetMs] = [replica.clockOffsetMs(), Math.round(majorityMs)]
-  await commit(replica, clockOffsetCommand(offsetMs))
+  await proposeAndWait(replica, clockOffsetCommand(offsetMs))
   return offsetMs - beforeMs
 }

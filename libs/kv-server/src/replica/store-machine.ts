@@ -5,23 +5,23 @@ import {
   decodeCommand,
   encodeCommand,
   encodedSizeMax,
-  type Outcome,
-  type SnapshotParts,
+  type SnapshotChunkIterator,
   type Store,
+  type StoreCommandResult,
   type StoreOptions,
   snapshotVersion,
 } from '@cluster/kv-store/v2'
-import { type Latin1Codec, pureLatin1 } from '@cluster/prelude'
-import type { InPlaceCodec, StateMachine } from '@cluster/replica/parts'
+import { type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
+import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/parts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
 
-export type StoreMachine = StateMachine<Command, Outcome> & {
+export type StoreStateMachine = StateMachine<Command, StoreCommandResult> & {
   /** The correction from the last clock reset. It is cached, because every response needs it for expiration times. */
   readonly clockOffsetMs: () => number
 }
 
 /** @param options the options with which `store` was created */
-export function createStoreMachine(store: Store, options: StoreOptions): StoreMachine {
+export function createStoreStateMachine(store: Store, options: StoreOptions): StoreStateMachine {
   let clockOffsetMs = 0
   return {
     apply: (command, at) => {
@@ -43,7 +43,7 @@ export function createStoreMachine(store: Store, options: StoreOptions): StoreMa
   }
 }
 
-function* eachPart(open: () => SnapshotParts): Iterable<Uint8Array> {
+function* eachPart(open: () => SnapshotChunkIterator): Iterable<Uint8Array> {
   const parts = open()
   try {
     for (let part = parts.next(); part !== undefined; part = parts.next()) yield part
@@ -53,7 +53,7 @@ function* eachPart(open: () => SnapshotParts): Iterable<Uint8Array> {
 }
 
 /** @param codec for the texts in commands; default: plain JavaScript */
-export const createCommandCodec = (codec: Latin1Codec = pureLatin1): InPlaceCodec<Command> => ({
+export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): ZeroCopyCommandCodec<Command> => ({
   encodedSizeMax,
   encode: (command, bytes, offset) => encodeCommand(command, bytes, offset, codec),
   decode: (bytes) => decodeCommand(bytes, codec),

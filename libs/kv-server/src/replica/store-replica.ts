@@ -1,15 +1,15 @@
 /** The store on `@cluster/replica`, which brings log, consensus, snapshots and peers. */
-import { type Command, createStore, type Outcome, type StoreOptions } from '@cluster/kv-store/v2'
+import { type Command, createStore, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
 import type { Latin1Codec } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/parts'
 import { fromReplicaError } from '../errors.ts'
 import { serverLimits } from '../limits.ts'
 import { createMembershipStore } from './membership-store.ts'
 import type { Replica } from './replica.ts'
-import { createCommandCodec, createStoreMachine } from './store-machine.ts'
+import { createCommandCodec, createStoreStateMachine } from './store-machine.ts'
 
 export type StoreReplicaOptions = Omit<
-  ReplicaOptions<Command, Outcome>,
+  ReplicaOptions<Command, StoreCommandResult>,
   'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain' | 'clockReset'
 > & {
   readonly storeOptions?: StoreOptions
@@ -18,7 +18,7 @@ export type StoreReplicaOptions = Omit<
 }
 
 /** A running replica of the store. */
-export type RunningReplica = Running<Command, Outcome> & Pick<Replica, 'store'>
+export type RunningReplica = Running<Command, StoreCommandResult> & Pick<Replica, 'store'>
 
 /**
  * Starts the replica. Resolves when the store has applied all previously committed entries.
@@ -32,7 +32,7 @@ export async function startStoreReplica({
 }: StoreReplicaOptions): Promise<RunningReplica> {
   const store = createStore(storeOptions)
   const nodes = options.meter.gauge('kv_tree_nodes', 'Nodes in the tree, directories included')
-  const machine = createStoreMachine(store, storeOptions)
+  const machine = createStoreStateMachine(store, storeOptions)
   const replica = await startReplica({
     ...options,
     machine,

@@ -1,10 +1,15 @@
 /** Runs a client's command linearizably: a write through the log, a quorum read by Raft's ReadIndex. */
 import type { Command } from '@cluster/kv-store/v2'
-import type { Caller } from '@cluster/replica/parts'
-import type { Replica, Settled } from './replica.ts'
+import type { ProposalCancellation } from '@cluster/replica/parts'
+import type { ProposalResult, Replica } from './replica.ts'
 
 /** Runs the command and calls `settle` exactly once, before any later command is applied. */
-export function submit(replica: Replica, command: Command, settle: (settled: Settled) => void, caller?: Caller): void {
+export function submitCommand(
+  replica: Replica,
+  command: Command,
+  settle: (settled: ProposalResult) => void,
+  caller?: ProposalCancellation,
+): void {
   if (command.kind !== 'get') {
     replica.propose(command, settle, caller)
     return

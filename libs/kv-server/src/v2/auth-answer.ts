@@ -2,22 +2,23 @@
 import { escapeGoJson } from '@cluster/go-text'
 import type { ByteString } from '@cluster/prelude'
 
-export type Answer = { readonly status: number; readonly body: ByteString }
+export type AuthApiResponse = { readonly status: number; readonly body: ByteString }
 
 /** A success: its JSON ends in a newline. */
-export const answer = (status: number, json: ByteString): Answer => ({ status, body: `${json}\n` })
+export const authJsonResponse = (status: number, json: ByteString): AuthApiResponse => ({ status, body: `${json}\n` })
 
 /** A success without a body. */
-export const emptyAnswer: Answer = { status: 200, body: '' }
+export const emptyAuthResponse: AuthApiResponse = { status: 200, body: '' }
 
 /** An error response for a malformed HTTP request, as opposed to a violation of the auth rules. */
-export const refuse = (status: number, message: ByteString): Answer => ({
+export const httpErrorResponse = (status: number, message: ByteString): AuthApiResponse => ({
   status,
   body: `{"message":"${escapeGoJson(message)}"}`,
 })
 
 /** An error from the auth rules. Its message gets the prefix `auth: `. */
-export const refuseAuth = (status: number, message: ByteString): Answer => refuse(status, `auth: ${message}`)
+export const authErrorResponse = (status: number, message: ByteString): AuthApiResponse =>
+  httpErrorResponse(status, `auth: ${message}`)
 
-export const invalidJson = refuse(400, 'Invalid JSON in request body.')
-export const internalError = refuse(500, 'Internal Server Error')
+export const invalidJsonResponse = httpErrorResponse(400, 'Invalid JSON in request body.')
+export const internalErrorResponse = httpErrorResponse(500, 'Internal Server Error')

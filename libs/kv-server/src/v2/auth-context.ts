@@ -1,9 +1,9 @@
 /** Shared by the handlers of the auth API: reading records, and writing to the store below `/2`. */
-import type { Command, Outcome, StorePath } from '@cluster/kv-store/v2'
+import type { Command, StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
-import { type AuthRecords, authPath, enabledPath, rolesPath, usersPath } from '../auth/records.ts'
-import { commit } from '../replica/commit.ts'
+import { type AuthRecords, authEnabledKey, authRootKey, rolesPath, usersPath } from '../auth/records.ts'
+import { proposeAndWait } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 
 export type AuthContext = {
@@ -24,25 +24,32 @@ export type AuthRequest = { readonly method: string; readonly query: string; rea
  * Waits until all previously committed entries are applied on this member. etcd does so by reading the record through
  * the log.
  */
-export async function readThroughLog({ replica }: AuthContext, path: StorePath): Promise<void> {
-  await commit(replica, { kind: 'get', path, isRecursive: false, isSorted: false })
+export async function awaitLinearizableRead({ replica }: AuthContext, path: StorePath): Promise<void> {
+  await proposeAndWait(replica, { kind: 'get', path, isRecursive: false, isSorted: false })
 }
 
 /** Creates a record, which must not exist yet. */
-export const createRecord = (context: AuthContext, path: StorePath, value: ByteString): Promise<Outcome> =>
-  write(context, createCommand(path, value, false))
+export const createAuthRecord = (
+  context: AuthContext,
+  path: StorePath,
+  value: ByteString,
+): Promise<StoreCommandResult> => write(context, createCommand(path, value, false))
 
 /** Updates a record, which must exist. */
-export const updateRecord = (context: AuthContext, path: StorePath, value: ByteString): Promise<Outcome> =>
+export const updateAuthRecord = (
+  context: AuthContext,
+  path: StorePath,
+  value: ByteString,
+): Promise<StoreCommandResult> =>
   write(context, { kind: 'update', path, value, deadlineMs: undefined, isRefresh: false })
 
 /** Deletes a record, which must exist. */
-export const deleteRecord = (context: AuthContext, path: StorePath): Promise<Outcome> =>
+export const deleteAuthRecord = (context: AuthContext, path: StorePath): Promise<StoreCommandResult> =>
   write(context, { kind: 'delete', path, isDirectory: false, isRecursive: false })
 
-async function write(context: AuthContext, command: Command): Promise<Outcome> {
+async function write(context: AuthContext, command: Command): Promise<StoreCommandResult> {
   await ensureDirectories(context)
-  return commit(context.replica, command)
+  return proposeAndWait(context.replica, command)
 }
 
 /**
@@ -50,9 +57,9 @@ async function write(context: AuthContext, command: Command): Promise<Outcome> {
  * (docs/rules/etcd-v2.md §2.1).
  */
 async function ensureDirectories({ replica }: AuthContext): Promise<void> {
-  if (replica.store.valueOf(enabledPath) !== undefined) return
-  for (const path of [authPath, usersPath, rolesPath]) await commit(replica, createCommand(path, '', true))
-  await commit(replica, createCommand(enabledPath, 'false', false))
+  if (replica.store.valueOf(authEnabledKey) !== undefined) return
+  for (const path of [authRootKey, usersPath, rolesPath]) await proposeAndWait(replica, createCommand(path, '', true))
+  await proposeAndWait(replica, createCommand(authEnabledKey, 'false', false))
 }
 
 const createCommand = (path: StorePath, value: ByteString, isDirectory: boolean): Command => ({
@@ -64,4 +71,4 @@ const createCommand = (path: StorePath, value: ByteString, isDirectory: boolean)
 })
 
 /** Whether Go's url.ParseQuery refuses a query. */
-export const isBadQuery = (query: string): boolean => /;|%(?![0-9a-fA-F]{2})/.test(query)
+export const isMalformedQueryString = (query: string): boolean => /;|%(?![0-9a-fA-F]{2})/.test(query)

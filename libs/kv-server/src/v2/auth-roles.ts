@@ -1,33 +1,41 @@
 /** `/v2/auth/roles`: list, show, create, change and delete roles (docs/rules/etcd-v2.md §4.3). */
-import { hasNoPatterns, type Role, type RoleRefusal, rootName, updateRole } from '@cluster/auth'
+import { hasNoPatterns, type Role, type RoleUpdateError, rootUserName, updateRole } from '@cluster/auth'
 import type { ByteString } from '@cluster/prelude'
 import { parseRole, renderRole, rolePath } from '../auth/records.ts'
-import { type Answer, answer, emptyAnswer, internalError, invalidJson, refuse, refuseAuth } from './auth-answer.ts'
+import {
+  type AuthApiResponse,
+  authErrorResponse,
+  authJsonResponse,
+  emptyAuthResponse,
+  httpErrorResponse,
+  internalErrorResponse,
+  invalidJsonResponse,
+} from './auth-answer.ts'
 import {
   type AuthContext,
   type AuthRequest,
-  createRecord,
-  deleteRecord,
-  isBadQuery,
-  readThroughLog,
-  updateRecord,
+  awaitLinearizableRead,
+  createAuthRecord,
+  deleteAuthRecord,
+  isMalformedQueryString,
+  updateAuthRecord,
 } from './auth-context.ts'
 
 /** GET of all roles. */
-export async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Promise<Answer> {
+export async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.roleNames()
-  if (isBadQuery(query)) return internalError
+  if (isMalformedQueryString(query)) return internalErrorResponse
   const roles: ByteString[] = []
   for (const name of names) {
     const role = counted.roleOf(name)
     if (role === undefined) return notFound(name)
     roles.push(renderRole(role))
   }
-  return answer(200, `{"roles":[${roles.join()}]}`)
+  return authJsonResponse(200, `{"roles":[${roles.join()}]}`)
 }
 
 /** GET, PUT and DELETE of one role. */
-export function serveRole(context: AuthContext, request: AuthRequest, name: ByteString): Promise<Answer> {
+export function serveRole(context: AuthContext, request: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
   switch (request.method) {
     case 'GET':
       return showRole(context, name)
@@ -38,57 +46,58 @@ export function serveRole(context: AuthContext, request: AuthRequest, name: Byte
   }
 }
 
-async function showRole({ counted }: AuthContext, name: ByteString): Promise<Answer> {
+async function showRole({ counted }: AuthContext, name: ByteString): Promise<AuthApiResponse> {
   const role = counted.roleOf(name)
-  return role === undefined ? notFound(name) : answer(200, renderRole(role))
+  return role === undefined ? notFound(name) : authJsonResponse(200, renderRole(role))
 }
 
-async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteString): Promise<Answer> {
+async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
   const role = parseRole(body)
-  if (role === undefined) return invalidJson
-  if (role.name !== name) return refuse(400, 'Role JSON name does not match the name in the URL')
+  if (role === undefined) return invalidJsonResponse
+  if (role.name !== name) return httpErrorResponse(400, 'Role JSON name does not match the name in the URL')
   // Without patterns to grant or revoke, the request creates the role. Empty `grant` and `revoke` fields are stored as
   // sent.
   if (hasNoPatterns(role.grant) && hasNoPatterns(role.revoke)) return createRole(context, role)
-  if (!hasNoPatterns(role.permissions)) return refuse(400, 'Role JSON contains both permissions and grant/revoke')
+  if (!hasNoPatterns(role.permissions))
+    return httpErrorResponse(400, 'Role JSON contains both permissions and grant/revoke')
   return changeRole(context, role)
 }
 
-async function createRole(context: AuthContext, role: Role): Promise<Answer> {
-  if (role.name === rootName) return isRootRole
-  const outcome = await createRecord(context, rolePath(role.name), renderRole(role))
-  if (outcome.kind !== 'refused') return answer(201, renderRole(role))
-  return outcome.code === 105 ? refuseAuth(409, `Role ${role.name} already exists.`) : internalError
+async function createRole(context: AuthContext, role: Role): Promise<AuthApiResponse> {
+  if (role.name === rootUserName) return isRootRole
+  const outcome = await createAuthRecord(context, rolePath(role.name), renderRole(role))
+  if (outcome.kind !== 'refused') return authJsonResponse(201, renderRole(role))
+  return outcome.code === 105 ? authErrorResponse(409, `Role ${role.name} already exists.`) : internalErrorResponse
 }
 
-async function changeRole(context: AuthContext, change: Role): Promise<Answer> {
+async function changeRole(context: AuthContext, change: Role): Promise<AuthApiResponse> {
   const { name } = change
-  if (name === rootName) return isRootRole
-  await readThroughLog(context, rolePath(name))
+  if (name === rootUserName) return isRootRole
+  await awaitLinearizableRead(context, rolePath(name))
   const role = context.records.roleOf(name)
   if (role === undefined) return notFound(name)
   const updated = updateRole(role, change)
   if (!updated.ok) return refuseChange(updated.error)
-  const outcome = await updateRecord(context, rolePath(name), renderRole(updated.value))
-  return outcome.kind !== 'refused' ? answer(200, renderRole(updated.value)) : notFound(name)
+  const outcome = await updateAuthRecord(context, rolePath(name), renderRole(updated.value))
+  return outcome.kind !== 'refused' ? authJsonResponse(200, renderRole(updated.value)) : notFound(name)
 }
 
-function refuseChange(refusal: RoleRefusal): Answer {
+function refuseChange(refusal: RoleUpdateError): AuthApiResponse {
   switch (refusal.kind) {
     case 'already-granted':
-      return refuseAuth(409, `Granting duplicate ${refusal.access} permission ${refusal.pattern}`)
+      return authErrorResponse(409, `Granting duplicate ${refusal.access} permission ${refusal.pattern}`)
     case 'nothing-changes':
-      return refuseAuth(400, 'Role not updated. Use grant/revoke to update the role.')
+      return authErrorResponse(400, 'Role not updated. Use grant/revoke to update the role.')
     default:
       return refusal satisfies never
   }
 }
 
-async function deleteRole(context: AuthContext, name: ByteString): Promise<Answer> {
-  if (name === rootName) return isRootRole
-  const outcome = await deleteRecord(context, rolePath(name))
-  return outcome.kind !== 'refused' ? emptyAnswer : refuseAuth(404, `Role ${name} doesn't exist.`)
+async function deleteRole(context: AuthContext, name: ByteString): Promise<AuthApiResponse> {
+  if (name === rootUserName) return isRootRole
+  const outcome = await deleteAuthRecord(context, rolePath(name))
+  return outcome.kind !== 'refused' ? emptyAuthResponse : authErrorResponse(404, `Role ${name} doesn't exist.`)
 }
 
-const isRootRole = refuseAuth(403, `Cannot modify role ${rootName}: is root role.`)
-const notFound = (name: ByteString): Answer => refuseAuth(404, `Role ${name} does not exist.`)
+const isRootRole = authErrorResponse(403, `Cannot modify role ${rootUserName}: is root role.`)
+const notFound = (name: ByteString): AuthApiResponse => authErrorResponse(404, `Role ${name} does not exist.`)

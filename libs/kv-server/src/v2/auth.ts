@@ -5,18 +5,23 @@
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
-import { type AuthRecords, countedReads } from '../auth/records.ts'
+import { type AuthRecords, countAuthReadsInStats } from '../auth/records.ts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
-import { respondMessage, respondMethodNotAllowed, respondNoPermission, respondNotFound } from '../http/plain-answers.ts'
+import {
+  respondJsonError,
+  respondMethodNotAllowed,
+  respondNoPermission,
+  respondNotFound,
+} from '../http/plain-answers.ts'
 import { bodyText } from '../http/request-body.ts'
-import { NotCommitted } from '../replica/commit.ts'
+import { NotCommittedError } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
-import { type Answer, internalError, refuse } from './auth-answer.ts'
+import { type AuthApiResponse, httpErrorResponse, internalErrorResponse } from './auth-answer.ts'
 import type { AuthContext, AuthRequest } from './auth-context.ts'
 import { serveEnable } from './auth-enable.ts'
 import { listRoles, serveRole } from './auth-roles.ts'
 import { listUsers, serveUser } from './auth-users.ts'
-import { causeOfFailure } from './errors.ts'
+import { describeProposalFailure } from './errors.ts'
 
 export type AuthHandlerOptions = {
   readonly replica: Replica
@@ -30,7 +35,7 @@ export type AuthHandlerOptions = {
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
 export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
-  const context: AuthContext = { replica, records, counted: countedReads(records, replica.store), hasher }
+  const context: AuthContext = { replica, records, counted: countAuthReadsInStats(records, replica.store), hasher }
   const inTurn = createTurns()
 
   const run = (exchange: Exchange, resource: Resource, query: string): void => {
@@ -53,7 +58,7 @@ export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   return (exchange, path, query) => {
     const resource = resourceOf(path)
     if (resource === undefined) return respondNotFound(exchange)
-    if (resource === 'invalid') return respondMessage(exchange, 400, 'Invalid path')
+    if (resource === 'invalid') return respondJsonError(exchange, 400, 'Invalid path')
     if (!resource.methods.includes(exchange.method)) {
       return respondMethodNotAllowed(exchange, resource.methods.join())
     }
@@ -66,16 +71,16 @@ export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
 }
 
 /** A full disk gets its own message, which etcd 2.3 lacks. All other failures are answered as in etcd. */
-const answerToFailure = (error: unknown): Answer =>
-  error instanceof NotCommitted && error.failure === 'no-space'
-    ? refuse(500, causeOfFailure(error.failure))
-    : internalError
+const answerToFailure = (error: unknown): AuthApiResponse =>
+  error instanceof NotCommittedError && error.failure === 'no-space'
+    ? httpErrorResponse(500, describeProposalFailure(error.failure))
+    : internalErrorResponse
 
 type Resource = {
   readonly methods: readonly string[]
   /** GET needs no permission. */
   readonly isOpenToRead: boolean
-  readonly serve: (context: AuthContext, request: AuthRequest) => Promise<Answer>
+  readonly serve: (context: AuthContext, request: AuthRequest) => Promise<AuthApiResponse>
 }
 
 function resourceOf(path: ByteString): Resource | 'invalid' | undefined {

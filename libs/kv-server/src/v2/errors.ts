@@ -12,7 +12,7 @@ import type { ProposalFailure } from '@cluster/replica/parts'
 export type ApiErrorCode = 110 | 201 | 202 | 203 | 209 | 210 | 211 | 212 | 300
 
 /** Why a request is refused before it reaches the store. */
-export type Refusal = {
+export type KeysRequestError = {
   readonly kind: 'refused'
   readonly code: ApiErrorCode
   /** Shown to the client; not escaped yet. */
@@ -48,7 +48,7 @@ export function renderError(code: StoreErrorCode | ApiErrorCode, cause: ByteStri
 }
 
 /** The `cause` text of etcd's error 300 (Raft Internal Error) for a failed proposal. */
-export function causeOfFailure(failure: ProposalFailure): string {
+export function describeProposalFailure(failure: ProposalFailure): string {
   switch (failure) {
     case 'timeout':
       return 'etcdserver: request timed out'

@@ -5,7 +5,7 @@ import type { StoreEvent } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderEvent } from './node-json.ts'
 
-export interface EventBodies {
+export interface EventJsonCache {
   /** The event's JSON for the client that made the write. It is not cached, which saves garbage collection work. */
   readonly textOf: (event: StoreEvent) => ByteString
   /** The event's JSON for watchers. A long body is encoded once, and all watchers share the same buffer. */
@@ -22,7 +22,7 @@ const sharedFromBytes = 16 * 1024
  * @param longBytesMax the total size of cached long bodies, not counting those that sockets are still sending. JSON
  *   escaping can make a body six times as long as its value.
  */
-export function createEventBodies(clockOffsetMs: () => number, longBytesMax = 32 * 2 ** 20): EventBodies {
+export function createEventJsonCache(clockOffsetMs: () => number, longBytesMax = 32 * 2 ** 20): EventJsonCache {
   const events = new Array<StoreEvent | undefined>(keptCount).fill(undefined)
   const texts = new Array<ByteString>(keptCount).fill('')
   /** The cached buffers of long JSON bodies, oldest first. */

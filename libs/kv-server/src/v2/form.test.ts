@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FakeExchange } from '../../test/fake-exchange.ts'
 import { serverLimits } from '../limits.ts'
-import { addFields, bodyFormOf, emptyForm, soleValueOf } from './form.ts'
+import { emptyKeysFormFields, parseFormFieldsInto, parseValueOnlyForm, readFormBody } from './form.ts'
 
 const { formSizeBytesMax } = serverLimits
 
@@ -21,9 +21,9 @@ describe('pairs', () => {
     ['value=%3B', { value: ';' }],
     ['value=\xff%ff', { value: '\xff\xff' }],
   ])('%j', (text, expected) => {
-    const form = emptyForm()
-    expect(addFields(form, text)).toBeUndefined()
-    expect(form).toEqual({ ...emptyForm(), ...expected })
+    const form = emptyKeysFormFields()
+    expect(parseFormFieldsInto(form, text)).toBeUndefined()
+    expect(form).toEqual({ ...emptyKeysFormFields(), ...expected })
   })
 
   it.each([
@@ -37,12 +37,12 @@ describe('pairs', () => {
     ['a;b', 'invalid semicolon separator in query'],
     ['x=%zz&a;b', 'invalid semicolon separator in query'],
     ['x=%zz&y=%yy', 'invalid URL escape "%zz"'],
-  ])('%j is refused: %s', (text, cause) => expect(addFields(emptyForm(), text)).toBe(cause))
+  ])('%j is refused: %s', (text, cause) => expect(parseFormFieldsInto(emptyKeysFormFields(), text)).toBe(cause))
 
   it('the first of body and query counts', () => {
-    const form = emptyForm()
-    addFields(form, 'value=body')
-    addFields(form, 'value=query&ttl=3')
+    const form = emptyKeysFormFields()
+    parseFormFieldsInto(form, 'value=body')
+    parseFormFieldsInto(form, 'value=query&ttl=3')
     expect(form).toMatchObject({ value: 'body', ttl: '3' })
   })
 
@@ -51,10 +51,10 @@ describe('pairs', () => {
     fc.assert(
       fc.property(fc.string({ unit: characters, maxLength: 8 }), (tail) => {
         const text = `value=${tail}`
-        const value = soleValueOf(text)
+        const value = parseValueOnlyForm(text)
         if (value === undefined) return
-        const form = emptyForm()
-        expect(addFields(form, text)).toBeUndefined()
+        const form = emptyKeysFormFields()
+        expect(parseFormFieldsInto(form, text)).toBeUndefined()
         expect(form.value).toBe(value)
       }),
       { numRuns: 1000 },
@@ -65,7 +65,7 @@ describe('pairs', () => {
 describe('a body', () => {
   const formType = 'application/x-www-form-urlencoded'
   const kindOf = (contentType: string | undefined, body = 'value=1') =>
-    bodyFormOf(
+    readFormBody(
       new FakeExchange({
         method: 'PUT',
         target: '/',
@@ -98,6 +98,6 @@ describe('a body', () => {
 
   it('that the listener cut is too large', () => {
     const exchange = new FakeExchange({ method: 'PUT', target: '/', body: 'value=1', isBodyCut: true })
-    expect(bodyFormOf(exchange)).toEqual({ kind: 'refused', cause: 'http: POST too large' })
+    expect(readFormBody(exchange)).toEqual({ kind: 'refused', cause: 'http: POST too large' })
   })
 })

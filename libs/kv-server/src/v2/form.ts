@@ -10,7 +10,7 @@ import { serverLimits } from '../limits.ts'
 import { decodeEscapes } from './paths.ts'
 
 /** The first value of each known field, not yet parsed. A field without `=` is empty. */
-export type Form = {
+export type KeysFormFields = {
   value: ByteString | undefined
   ttl: ByteString | undefined
   dir: ByteString | undefined
@@ -28,7 +28,7 @@ export type Form = {
 }
 
 /** A form without fields. */
-export const emptyForm = (): Form => ({
+export const emptyKeysFormFields = (): KeysFormFields => ({
   value: undefined,
   ttl: undefined,
   dir: undefined,
@@ -49,14 +49,14 @@ export const emptyForm = (): Form => ({
 const formType = 'application/x-www-form-urlencoded'
 
 /** The classification of a PUT or POST body. */
-export type BodyForm =
+export type FormBodyResult =
   | { readonly kind: 'form'; readonly text: ByteString }
   /** The body has another content type, and is not read. */
   | { readonly kind: 'ignored' }
   | { readonly kind: 'refused'; readonly cause: ByteString }
 
 /** The form in the body, undecoded, or why there is none. */
-export function bodyFormOf(exchange: Exchange): BodyForm {
+export function readFormBody(exchange: Exchange): FormBodyResult {
   const contentType = exchange.header('content-type')
   if (contentType === undefined || contentType === '') return { kind: 'ignored' }
   if (contentType !== formType) {
@@ -75,9 +75,9 @@ const isTooLarge = (exchange: Exchange): boolean =>
 
 /**
  * Fast path for the usual form, a single `value=…` without escapes: returns the value. Returns undefined for any other
- * form, which the caller parses with `addFields`.
+ * form, which the caller parses with `parseFormFieldsInto`.
  */
-export function soleValueOf(text: ByteString): ByteString | undefined {
+export function parseValueOnlyForm(text: ByteString): ByteString | undefined {
   if (!text.startsWith('value=')) return undefined
   const isPlain =
     text.indexOf('&') === -1 && text.indexOf('%') === -1 && text.indexOf('+') === -1 && text.indexOf(';') === -1
@@ -90,7 +90,7 @@ export function soleValueOf(text: ByteString): ByteString | undefined {
  *
  * @returns Go's error message, or undefined if the text is valid. A semicolon takes precedence over other errors.
  */
-export function addFields(form: Form, text: ByteString): ByteString | undefined {
+export function parseFormFieldsInto(form: KeysFormFields, text: ByteString): ByteString | undefined {
   if (text.indexOf(';') !== -1) return 'invalid semicolon separator in query'
   let cause: ByteString | undefined
   for (let start = 0; start < text.length; ) {
@@ -102,7 +102,7 @@ export function addFields(form: Form, text: ByteString): ByteString | undefined 
   return cause
 }
 
-function addField(form: Form, text: ByteString, start: number, end: number): ByteString | undefined {
+function addField(form: KeysFormFields, text: ByteString, start: number, end: number): ByteString | undefined {
   const pair = text.slice(start, end)
   const equals = pair.indexOf('=')
   const sentName = equals === -1 ? pair : pair.slice(0, equals)
@@ -118,6 +118,6 @@ function addField(form: Form, text: ByteString, start: number, end: number): Byt
 const badEscape = (text: ByteString, at: number): ByteString =>
   `invalid URL escape ${goQuoteBytes(text.slice(at, at + 3))}`
 
-const fieldNames: ReadonlySet<string> = new Set(Object.keys(emptyForm()))
+const fieldNames: ReadonlySet<string> = new Set(Object.keys(emptyKeysFormFields()))
 
-const isFieldName = (name: string): name is keyof Form => fieldNames.has(name)
+const isFieldName = (name: string): name is keyof KeysFormFields => fieldNames.has(name)

@@ -7,13 +7,13 @@ import {
   type Command,
   type Compare,
   type DeadlineMs,
-  type DeadlineRule,
-  deadlineOf,
   type StorePath,
+  type TtlOverflowRule,
+  ttlToDeadlineMs,
 } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import type { ApiErrorCode, Refusal } from './errors.ts'
-import type { Form } from './form.ts'
+import type { ApiErrorCode, KeysRequestError } from './errors.ts'
+import type { KeysFormFields } from './form.ts'
 
 /** The methods that `/v2/keys` knows. */
 export type KeysMethod = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
@@ -35,9 +35,9 @@ export type KeysRequest =
       /** The `recursive` field, which affects the permission check of every method. */
       readonly isRecursive: boolean
     }
-  | Refusal
+  | KeysRequestError
 
-const refuse = (code: ApiErrorCode, cause: string): Refusal => ({ kind: 'refused', code, cause })
+const refuse = (code: ApiErrorCode, cause: string): KeysRequestError => ({ kind: 'refused', code, cause })
 
 const booleanFields = ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream'] as const
 
@@ -48,7 +48,12 @@ type StoreTime = { readonly nowMs: number; readonly offsetMs: number }
  * @param path the key as the store knows it
  * @param time the store's time, from which a TTL counts
  */
-export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form, time: StoreTime): KeysRequest {
+export function parseKeysRequest(
+  method: KeysMethod,
+  path: StorePath,
+  form: KeysFormFields,
+  time: StoreTime,
+): KeysRequest {
   const prevIndex = indexOf(form.prevIndex)
   if (prevIndex === undefined) return refuse(203, 'invalid value for "prevIndex"')
   const waitIndex = indexOf(form.waitIndex)
@@ -86,7 +91,7 @@ export function parseKeysRequest(method: KeysMethod, path: StorePath, form: Form
 
 type Write = {
   readonly path: StorePath
-  readonly form: Form
+  readonly form: KeysFormFields
   readonly ttl: bigint | undefined
   readonly time: StoreTime
   readonly isRefresh: boolean
@@ -128,8 +133,8 @@ function deleteOf({ path, form, compare }: Write): Command {
 }
 
 /** Converts a TTL to a deadline on the members' shared clock. etcd's overflow rules are applied in calendar time. */
-function deadlineAfter(ttl: bigint | undefined, { nowMs, offsetMs }: StoreTime, rule: DeadlineRule): DeadlineMs {
-  const calendarMs = ttl === undefined ? undefined : deadlineOf(ttl, nowMs + offsetMs, rule)
+function deadlineAfter(ttl: bigint | undefined, { nowMs, offsetMs }: StoreTime, rule: TtlOverflowRule): DeadlineMs {
+  const calendarMs = ttl === undefined ? undefined : ttlToDeadlineMs(ttl, nowMs + offsetMs, rule)
   return calendarMs === undefined ? undefined : calendarMs - offsetMs
 }
 

@@ -2,22 +2,22 @@
  * Head and body of the store's answers (docs/rules/etcd-v2.md §1.9). Header lines that never change are made only once.
  */
 import type { Exchange } from '@cluster/http'
-import type { Outcome, StorePath } from '@cluster/kv-store/v2'
+import type { StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
-import type { EventBodies } from './event-bodies.ts'
+import type { EventJsonCache } from './event-bodies.ts'
 import { openListingBody } from './listing-body.ts'
-import { renderFile } from './node-json.ts'
-import type { SlicedAnswers } from './sliced-answer.ts'
+import { renderValueResponse } from './node-json.ts'
+import type { ChunkedResponder } from './sliced-answer.ts'
 
-export type KeysAnswersOptions = {
+export type KeysResponderOptions = {
   readonly replica: Replica
-  readonly bodies: EventBodies
-  readonly sliced: SlicedAnswers
+  readonly bodies: EventJsonCache
+  readonly sliced: ChunkedResponder
 }
 
 /** Writes the HTTP responses for `/v2/keys`. Each includes the cluster ID header. */
-export type KeysAnswers = {
+export type KeysResponder = {
   /** Header lines of a success: store index, then index and term of the log. */
   readonly headOf: (index: number, raftIndex: number, raftTerm: number) => string
   /**
@@ -25,15 +25,19 @@ export type KeysAnswers = {
    *
    * @param readAgain repeats the read and responds; called if a large response had to be queued
    */
-  readonly outcome: (exchange: Exchange, path: StorePath, applied: Applied, readAgain: () => void) => void
+  readonly outcome: (exchange: Exchange, path: StorePath, applied: AppliedCommandResult, readAgain: () => void) => void
   /** The start of an error's header lines, ending with `X-Etcd-Index: `. The caller appends the index. */
   readonly errorHeadStart: string
 }
 
 /** The outcome of a command, and the position of the log. */
-export type Applied = { readonly outcome: Outcome; readonly index: number; readonly term: number }
+export type AppliedCommandResult = {
+  readonly outcome: StoreCommandResult
+  readonly index: number
+  readonly term: number
+}
 
-export function createKeysAnswers({ replica, bodies, sliced }: KeysAnswersOptions): KeysAnswers {
+export function createKeysResponder({ replica, bodies, sliced }: KeysResponderOptions): KeysResponder {
   const start = `Content-Type: application/json\r\nX-Etcd-Cluster-Id: ${replica.status.clusterId}\r\nX-Etcd-Index: `
   const headOf = (index: number, raftIndex: number, raftTerm: number): string =>
     `${start}${index}\r\nX-Raft-Index: ${raftIndex}\r\nX-Raft-Term: ${raftTerm}\r\n`
@@ -52,7 +56,7 @@ export function createKeysAnswers({ replica, bodies, sliced }: KeysAnswersOption
           exchange.respond(
             200,
             headOf(outcome.index, index, term),
-            renderFile(outcome.node, path, replica.nowMs(), replica.clockOffsetMs()),
+            renderValueResponse(outcome.node, path, replica.nowMs(), replica.clockOffsetMs()),
           )
           return
         case 'listing':

@@ -7,30 +7,30 @@ import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/parts'
-import { createValueLookup, describeRequest, type Gate } from '../auth/gate.ts'
+import { type ClientAccessFilter, createValueLookup, toAccessCheckRequest } from '../auth/gate.ts'
 import { copySubstring } from '../buffer-latin1.ts'
-import type { Authorizer, Permission } from '../http/api-ports.ts'
+import type { AuthorizationResult, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
-import type { Replica, Settled } from '../replica/replica.ts'
-import { submit } from '../replica/submit.ts'
-import { causeOfFailure, type Refusal, respondError } from './errors.ts'
-import { createEventBodies } from './event-bodies.ts'
-import { addFields, bodyFormOf, emptyForm, soleValueOf } from './form.ts'
+import type { ProposalResult, Replica } from '../replica/replica.ts'
+import { submitCommand } from '../replica/submit.ts'
+import { describeProposalFailure, type KeysRequestError, respondError } from './errors.ts'
+import { createEventJsonCache } from './event-bodies.ts'
+import { emptyKeysFormFields, parseFormFieldsInto, parseValueOnlyForm, readFormBody } from './form.ts'
 import { type KeysMethod, type KeysRequest, parseKeysRequest } from './keys-request.ts'
-import { createKeysAnswers } from './keys-response.ts'
-import { createSlicedAnswers } from './sliced-answer.ts'
-import { createWatches, type WatchRequest } from './watch.ts'
+import { createKeysResponder } from './keys-response.ts'
+import { createChunkedResponder } from './sliced-answer.ts'
+import { createWatchResponder, type WatchRequest } from './watch.ts'
 
-export type KeysOptions = {
+export type KeysHandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
-  readonly gate?: Gate | undefined
+  readonly gate?: ClientAccessFilter | undefined
   readonly timers: Timers
-  readonly events: KeysEvents
+  readonly events: KeysMetricsHooks
 }
 
 /** The callbacks that count keys requests. */
-export type KeysEvents = {
+export type KeysMetricsHooks = {
   /** Called for each valid and authorized request. A watch is counted when it begins. */
   readonly received: (method: KeysMethod) => void
   /** A proposal or quorum read has failed, and is answered with error 300. */
@@ -47,19 +47,19 @@ const endsWithSlash = (key: ByteString): boolean => key.charCodeAt(key.length - 
 /** Converts the path after `/v2/keys` to a store path. The input is already clean, except for a trailing slash. */
 const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${key.slice(0, -1)}` : `/1${key}`)
 
-export function createKeysHandler({ replica, authorizer, gate, timers, events }: KeysOptions): KeysHandler {
-  const bodies = createEventBodies(() => replica.clockOffsetMs())
-  const answers = createKeysAnswers({ replica, bodies, sliced: createSlicedAnswers({ timers }) })
-  const watches = createWatches({ replica, answers, bodies, timers })
+export function createKeysHandler({ replica, authorizer, gate, timers, events }: KeysHandlerOptions): KeysHandler {
+  const bodies = createEventJsonCache(() => replica.clockOffsetMs())
+  const answers = createKeysResponder({ replica, bodies, sliced: createChunkedResponder({ timers }) })
+  const watches = createWatchResponder({ replica, answers, bodies, timers })
 
-  const refuse = (exchange: Exchange, { code, cause }: Omit<Refusal, 'kind'>): void =>
+  const refuse = (exchange: Exchange, { code, cause }: Omit<KeysRequestError, 'kind'>): void =>
     respondError(exchange, answers.errorHeadStart, code, cause, 0)
 
-  const settle = (exchange: Exchange, settled: Settled, path: StorePath, { command }: ProposeRequest): void => {
+  const settle = (exchange: Exchange, settled: ProposalResult, path: StorePath, { command }: ProposeRequest): void => {
     watches.relieve()
     if (settled.kind === 'failed') {
       events.failed(settled.failure)
-      refuse(exchange, { code: 300, cause: causeOfFailure(settled.failure) })
+      refuse(exchange, { code: 300, cause: describeProposalFailure(settled.failure) })
       return
     }
     // The response is rendered before any later command is applied, so it shows the state at this log index.
@@ -101,18 +101,18 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
     if (check === undefined) return undefined
     if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return undefined
     const command = request.kind === 'propose' ? request.command : undefined
-    return check(describeRequest(replica.store, path, command, replica.nowMs()), createValueLookup(replica.store))
+    return check(toAccessCheckRequest(replica.store, path, command, replica.nowMs()), createValueLookup(replica.store))
   }
 
   const perform = (
     exchange: Exchange,
     key: ByteString,
     path: StorePath,
-    request: Exclude<KeysRequest, Refusal>,
+    request: Exclude<KeysRequest, KeysRequestError>,
   ): void => {
     if (request.kind === 'read') read(exchange, path, request)
     else if (request.kind === 'watch') watch(exchange, key, path, request)
-    else submit(replica, request.command, (settled) => settle(exchange, settled, path, request), exchange)
+    else submitCommand(replica, request.command, (settled) => settle(exchange, settled, path, request), exchange)
   }
 
   return (exchange, key, query) => {
@@ -148,10 +148,10 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   }
 }
 
-const refusalOf = (permission: Exclude<Permission, 'allowed'>): Pick<Refusal, 'code' | 'cause'> =>
+const refusalOf = (permission: Exclude<AuthorizationResult, 'allowed'>): Pick<KeysRequestError, 'code' | 'cause'> =>
   permission === 'refused'
     ? { code: 110, cause: 'Insufficient credentials' }
-    : { code: 300, cause: causeOfFailure('too-many') }
+    : { code: 300, cause: describeProposalFailure('too-many') }
 
 type ProposeRequest = Extract<KeysRequest, { kind: 'propose' }>
 
@@ -164,12 +164,12 @@ function requestOf(
 ): KeysRequest {
   const hasBody = method === 'PUT' || method === 'POST'
   if (query === '' && !hasBody && method !== 'DELETE') return plainRead
-  const form = emptyForm()
+  const form = emptyKeysFormFields()
   if (hasBody) {
-    const body = bodyFormOf(exchange)
+    const body = readFormBody(exchange)
     if (body.kind === 'refused') return { kind: 'refused', code: 210, cause: body.cause }
     if (body.kind === 'form') {
-      const value = soleValueOf(body.text)
+      const value = parseValueOnlyForm(body.text)
       if (value !== undefined && query === '' && method === 'PUT') {
         const command = {
           kind: 'set',
@@ -184,12 +184,12 @@ function requestOf(
       if (value !== undefined) form.value = value
       else {
         // An error in the body takes precedence over any error in the query.
-        const cause = addFields(form, body.text)
+        const cause = parseFormFieldsInto(form, body.text)
         if (cause !== undefined) return { kind: 'refused', code: 210, cause }
       }
     }
   }
-  const cause = query === '' ? undefined : addFields(form, query)
+  const cause = query === '' ? undefined : parseFormFieldsInto(form, query)
   if (cause !== undefined) return { kind: 'refused', code: 210, cause }
   if (form.value !== undefined) form.value = copySubstring(form.value)
   return parseKeysRequest(method, path, form, { nowMs: replica.nowMs(), offsetMs: replica.clockOffsetMs() })

@@ -1,12 +1,12 @@
 /** Directories and long values as JSON, in the slices that the store returns (docs/rules/etcd-v2.md §1.8). */
 import { escapeGoJson } from '@cluster/go-text'
-import type { ListedNode, ListedPart, Listing, StorePath } from '@cluster/kv-store/v2'
+import type { ListedNode, ListedValueChunk, Listing, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
-import { renderIndexes, renderKey, renderNode, renderNodeStart } from './node-json.ts'
+import { renderIndexes, renderKey, renderLeadingNodeFields, renderNode } from './node-json.ts'
 
 /** A response body that is rendered in chunks, so that a large one does not block the event loop. */
-export interface SlicedBody {
+export interface ChunkedResponseBody {
   /** Whether `next` has returned the whole body. */
   readonly isComplete: boolean
   /** Renders the next slice, which takes a few milliseconds. The result may be empty. */
@@ -18,7 +18,7 @@ export interface SlicedBody {
 type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boolean }
 
 /** Starts rendering the JSON response to a read of the directory or large value at `path`. */
-export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): SlicedBody {
+export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): ChunkedResponseBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'
   /** The JSON that follows a long value. */
@@ -52,7 +52,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
       key = `${parent.key}/${node.isNamePlain ? node.name : escapeGoJson(node.name)}`
     }
     if (node.value === undefined) {
-      text += `{${renderNodeStart(node, key, nowMs, offsetMs)}`
+      text += `{${renderLeadingNodeFields(node, key, nowMs, offsetMs)}`
       stack.push({ key, end: renderIndexes(node.modifiedIndex, node.createdIndex), hasNodes: false })
     } else if (node.bytesLeft === 0) text += renderNode(node, key, nowMs, offsetMs)
     else {
@@ -61,7 +61,7 @@ export function openListingBody(listing: Listing, path: StorePath, nowMs: number
     }
   }
 
-  const isPart = (one: ListedNode | ListedPart): one is ListedPart => 'more' in one
+  const isPart = (one: ListedNode | ListedValueChunk): one is ListedValueChunk => 'more' in one
 
   return {
     get isComplete() {

@@ -6,16 +6,16 @@ import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { type ByteString, byteStringOf, err, type Result } from '@cluster/prelude'
 import {
-  type ChangeOptions,
   type ChangeRefusalReason,
   ChangeRefused,
   type MembershipChange,
+  type MembershipChangeOptions,
 } from '@cluster/replica/parts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answers.ts'
 import { bodyText } from '../http/request-body.ts'
 import {
-  countMembershipReads,
+  addMemberReadsToStats,
   memberIdOf,
   parseMemberId,
   readMember,
@@ -27,7 +27,7 @@ import { decodePeerUrls } from './peer-urls.ts'
 
 const prefix = '/v2/members'
 
-export type MembersOptions = {
+export type MembersHandlerOptions = {
   readonly replica: Replica
   readonly authorizer: Authorizer
   /** Called with the cause of each 500 answer. */
@@ -37,7 +37,11 @@ export type MembersOptions = {
 type Answer = { readonly status: number; readonly message: ByteString }
 
 /** Serves `/v2/members` and its subpaths. */
-export function createMembersPart({ replica, authorizer, onFailure = () => {} }: MembersOptions): RouteHandler {
+export function createMembersHandler({
+  replica,
+  authorizer,
+  onFailure = () => {},
+}: MembersHandlerOptions): RouteHandler {
   const { store } = replica
 
   const head = (type: string): string => `${type}X-Etcd-Cluster-Id: ${replica.status.clusterId}\r\n`
@@ -78,10 +82,10 @@ export function createMembersPart({ replica, authorizer, onFailure = () => {} }:
   const change = (
     exchange: Exchange,
     requested: MembershipChange,
-    options: ChangeOptions = {},
+    options: MembershipChangeOptions = {},
     respond = () => exchange.respond(204, head(''), ''),
   ): void => {
-    countMembershipReads(store)
+    addMemberReadsToStats(store)
     replica.changeMembers(requested, options).then(respond, (error: unknown) => {
       if (error instanceof ChangeRefused) return respondAnswer(exchange, refusals[error.reason](requested, error))
       onFailure(error)

@@ -1,6 +1,6 @@
 import { type Command, createStore, type StoreEvent } from '@cluster/kv-store/v2'
 import { expect, it } from 'vitest'
-import { createEventBodies } from './event-bodies.ts'
+import { createEventJsonCache } from './event-bodies.ts'
 import { renderEvent } from './node-json.ts'
 
 const nowMs = 1_700_000_000_000
@@ -40,7 +40,7 @@ it('does not say of an expired directory that it was one (ttl-expire-dir)', () =
 })
 
 it('is rendered once for all watchers, and a long one shares its buffer', () => {
-  const bodies = createEventBodies(() => 0)
+  const bodies = createEventJsonCache(() => 0)
   const [short, long] = eventsOf(set('/1/a', 'x'), set('/1/b', 'x'.repeat(20_000)))
   if (short === undefined || long === undefined) throw new Error('no events')
   expect(bodies.sharedOf(short)).toBe(bodies.textOf(short))
@@ -49,7 +49,7 @@ it('is rendered once for all watchers, and a long one shares its buffer', () => 
 })
 
 it('is evicted when newer bodies exceed the cache size', () => {
-  const bodies = createEventBodies(() => 0, 50_000)
+  const bodies = createEventJsonCache(() => 0, 50_000)
   const long = (name: string): Command => set(`/1/${name}`, 'x'.repeat(20_000))
   const events = eventsOf(long('a'), long('b'), long('c'))
   const made = new Map(events.map((event) => [event, bodies.sharedOf(event)]))

@@ -20,7 +20,7 @@ export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {
 }
 
 /** Renders the response body for a read of one value. */
-export const renderFile = (node: StoreNode, path: StorePath, nowMs: number, offsetMs = 0): ByteString =>
+export const renderValueResponse = (node: StoreNode, path: StorePath, nowMs: number, offsetMs = 0): ByteString =>
   `{"action":"get","node":${renderNode(node, renderKey(path), nowMs, offsetMs)}}\n`
 
 function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString): ByteString {
@@ -31,10 +31,10 @@ function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString)
 
 /** A node without its children. */
 export const renderNode = (node: StoreNode, key: ByteString, nowMs: number, offsetMs: number): ByteString =>
-  `{${renderNodeStart(node, key, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+  `{${renderLeadingNodeFields(node, key, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
 
 /** Renders the JSON fields of a node that precede `nodes`. */
-export function renderNodeStart(
+export function renderLeadingNodeFields(
   { value, isPlain, deadlineMs }: StoreNode,
   key: ByteString,
   nowMs: number,

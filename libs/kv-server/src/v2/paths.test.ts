@@ -2,7 +2,7 @@ import { cleanGoPath } from '@cluster/go-text'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FakeExchange } from '../../test/fake-exchange.ts'
-import { decodeEscapes, encodePath, isPlainPath, respondMoved } from './paths.ts'
+import { decodeEscapes, encodePath, isCleanUnescapedPath, respondMoved } from './paths.ts'
 
 describe('a path is cleaned as Go does it', () => {
   it.each([
@@ -39,7 +39,7 @@ describe('a path is cleaned as Go does it', () => {
     const characters = fc.constantFrom('/', '.', '%', '4', '1', 'a', '+', '\xe6', '_', '\x7f', ' ')
     fc.assert(
       fc.property(fc.string({ unit: characters, maxLength: 12 }), (path) => {
-        if (!isPlainPath(path)) return
+        if (!isCleanUnescapedPath(path)) return
         expect(decodeEscapes(path, false)).toBe(path)
         expect(cleanGoPath(path)).toBe(path)
       }),
@@ -50,7 +50,7 @@ describe('a path is cleaned as Go does it', () => {
 
 it.each(['/v2/keys', '/v2/keys/a/b', '/v2/keys/a/', '/v2/keys/a.b_c+d', '/v2/keys/\xe6\x97\xa5'])(
   '%j is plain',
-  (path) => expect(isPlainPath(path)).toBe(true),
+  (path) => expect(isCleanUnescapedPath(path)).toBe(true),
 )
 
 describe('escapes', () => {

@@ -10,7 +10,7 @@ import type { ByteString } from '@cluster/prelude'
  * Whether a path needs neither decoding nor cleaning. It errs towards false: a segment that begins with a dot takes the
  * slow path. It runs for every request, so it is one plain loop.
  */
-export function isPlainPath(path: ByteString): boolean {
+export function isCleanUnescapedPath(path: ByteString): boolean {
   // 47 is `/`, 46 `.`, 37 `%`.
   let previous = 0
   if (path.charCodeAt(0) !== 47) return false

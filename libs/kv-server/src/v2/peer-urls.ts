@@ -2,7 +2,7 @@
  * Reads the body that adds or changes a member: `{"peerURLs":[…]}`, with the errors of Go's decoder
  * (docs/rules/etcd-v2.md §3.1).
  */
-import { goStrings, parseGoJson, readGoFields, renderUnmarshalTypeError } from '@cluster/go-text'
+import { parseGoJson, readGoFields, renderUnmarshalTypeError, stringSliceFieldReader } from '@cluster/go-text'
 import { type ByteString, err, type Result } from '@cluster/prelude'
 import { parseMemberUrls } from './go-url.ts'
 
@@ -11,7 +11,7 @@ export function decodePeerUrls(body: ByteString): Result<readonly ByteString[], 
   const parsed = parseGoJson(body)
   if (!parsed.ok) return parsed
   let urls: readonly ByteString[] = []
-  const peerURLs = goStrings((texts) => {
+  const peerURLs = stringSliceFieldReader((texts) => {
     urls = texts ?? []
   })
   // The type is shown as Go's reflection prints it.

@@ -8,9 +8,9 @@ import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { Timers } from '@cluster/replica/parts'
 import { serverLimits } from '../limits.ts'
-import type { SlicedBody } from './listing-body.ts'
+import type { ChunkedResponseBody } from './listing-body.ts'
 
-export type SlicedAnswersOptions = {
+export type ChunkedResponderOptions = {
   readonly timers: Timers
   /** How many large reads are open at once; more wait. */
   readonly readsMax?: number
@@ -19,22 +19,22 @@ export type SlicedAnswersOptions = {
   readonly stallInLineMs?: number
 }
 
-export interface SlicedAnswers {
+export interface ChunkedResponder {
   /**
    * Responds at once if the body fits in one chunk. Otherwise starts streaming it, or queues the request if too many
    * large reads are open.
    *
    * @param readAgain repeats the read when a queued request is served; may call `send` again
    */
-  send(exchange: Exchange, body: SlicedBody, head: string, readAgain: () => void): void
+  send(exchange: Exchange, body: ChunkedResponseBody, head: string, readAgain: () => void): void
 }
 
-export function createSlicedAnswers({
+export function createChunkedResponder({
   timers,
   readsMax = serverLimits.largeReadsMax,
   stallMs = serverLimits.largeReadStallMs,
   stallInLineMs = serverLimits.largeReadStallInLineMs,
-}: SlicedAnswersOptions): SlicedAnswers {
+}: ChunkedResponderOptions): ChunkedResponder {
   let openCount = 0
   /** Functions that disconnect stalled clients to make room for queued reads, longest stall first. */
   const slow = new Set<() => void>()
@@ -45,7 +45,7 @@ export function createSlicedAnswers({
     while (openCount < readsMax && line.length > 0) line.shift()?.()
   }
 
-  const begin = (exchange: Exchange, first: ByteString, body: SlicedBody, head: string): void => {
+  const begin = (exchange: Exchange, first: ByteString, body: ChunkedResponseBody, head: string): void => {
     const answer = exchange.stream(200, head)
     let isOver = false
     const finish = (): void => {

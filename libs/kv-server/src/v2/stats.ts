@@ -4,7 +4,7 @@ import type { Exchange } from '@cluster/http'
 import type { StoreStats } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
 import { emptyFollowerMetrics, type FollowerMetrics, type ReplicaStatus } from '@cluster/replica/parts'
-import { respondJson, respondMessage, respondMethodNotAllowed } from '../http/plain-answers.ts'
+import { respondJson, respondJsonError, respondMethodNotAllowed } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 
 export type StatsOptions = {
@@ -15,13 +15,13 @@ export type StatsOptions = {
   readonly utcOffsetMinutes: (timeMs: number) => number
 }
 
-export type Stats = {
+export type StatsHandlers = {
   readonly self: (exchange: Exchange) => void
   readonly leader: (exchange: Exchange) => void
   readonly store: (exchange: Exchange) => void
 }
 
-export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): Stats {
+export function createStatsHandlers({ replica, name, utcOffsetMinutes }: StatsOptions): StatsHandlers {
   const onGet = (answer: (exchange: Exchange) => void) => (exchange: Exchange) =>
     exchange.method === 'GET' ? answer(exchange) : respondMethodNotAllowed(exchange, 'GET')
   const local = (timeMs: number): string => renderGoTime(timeMs, utcOffsetMinutes(timeMs))
@@ -31,7 +31,7 @@ export function createStats({ replica, name, utcOffsetMinutes }: StatsOptions): 
     ),
     leader: onGet((exchange) => {
       const { status } = replica
-      if (!status.isLeader) return respondMessage(exchange, 403, 'not current leader')
+      if (!status.isLeader) return respondJsonError(exchange, 403, 'not current leader')
       const followers = replica.members
         .filter((id) => id !== status.memberId)
         .sort()

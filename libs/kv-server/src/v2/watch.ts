@@ -11,20 +11,20 @@ import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
 import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
-import type { EventBodies } from './event-bodies.ts'
+import type { EventJsonCache } from './event-bodies.ts'
 import type { KeysRequest } from './keys-request.ts'
-import type { KeysAnswers } from './keys-response.ts'
+import type { KeysResponder } from './keys-response.ts'
 
 export type WatchRequest = Extract<KeysRequest, { kind: 'watch' }>
 
-export type WatchesOptions = {
+export type WatchResponderOptions = {
   readonly replica: Replica
-  readonly answers: KeysAnswers
-  readonly bodies: EventBodies
+  readonly answers: KeysResponder
+  readonly bodies: EventJsonCache
   readonly timers: Timers
 }
 
-export interface Watches {
+export interface WatchResponder {
   /**
    * Answers with the events at `path`. The answer ends if an event arrives after the client has lost read permission.
    */
@@ -74,7 +74,7 @@ type Reader = {
 
 const nothingPending: readonly StoreEvent[] = []
 
-export function createWatches({ replica, answers, bodies, timers }: WatchesOptions): Watches {
+export function createWatchResponder({ replica, answers, bodies, timers }: WatchResponderOptions): WatchResponder {
   let line: Reader[] = []
   let next = 0
   let isScheduled = false

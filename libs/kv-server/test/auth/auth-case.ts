@@ -1,13 +1,13 @@
 /** The whole API over a replica in memory with users, roles and members as the server has them. */
 import type { ExchangeHandler } from '@cluster/http'
-import { createAuthorizer, type Refusal } from '../../src/auth/authorizer.ts'
+import { type AccessDenial, createAuthorizer } from '../../src/auth/authorizer.ts'
 import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
 import { createPasswordChecker, type PasswordHasher } from '../../src/auth/passwords.ts'
 import { createAuthRecords } from '../../src/auth/records.ts'
-import { createHandler } from '../../src/http/handler.ts'
+import { createClientApiHandler } from '../../src/http/handler.ts'
 import { addMemberCommand, clusterVersionCommand, publishMemberCommand } from '../../src/membership.ts'
 import { createAuthHandler } from '../../src/v2/auth.ts'
-import { createMembersPart } from '../../src/v2/members.ts'
+import { createMembersHandler } from '../../src/v2/members.ts'
 import { type FakeAnswer, FakeExchange } from '../fake-exchange.ts'
 import { createMemoryReplica, type MemoryReplica } from '../memory-replica.ts'
 import { createImpatientClock } from '../test-clocks.ts'
@@ -15,7 +15,7 @@ import { createImpatientClock } from '../test-clocks.ts'
 export type AuthCase = {
   readonly replica: MemoryReplica
   /** What was refused, and why. */
-  readonly refusals: Refusal[]
+  readonly refusals: AccessDenial[]
   /** What was answered by 500. */
   readonly failures: unknown[]
   /** For answers that go on: what `ask` waits for is the beginning. */
@@ -46,16 +46,16 @@ export function createAuthCase({
   ]) {
     replica.propose(command, () => {})
   }
-  const refusals: Refusal[] = []
+  const refusals: AccessDenial[] = []
   const failures: unknown[] = []
   const onFailure = (error: unknown): void => void failures.push(error)
   const records = createAuthRecords(replica.store)
   const passwords = createPasswordChecker({ hasher, digestKey: Uint8Array.of(7), onFailure, ...createImpatientClock() })
   const authorizer = createAuthorizer({ replica, records, passwords, onRefusal: (refusal) => refusals.push(refusal) })
-  const handler = createHandler({
+  const handler = createClientApiHandler({
     replica,
     authorizer,
-    members: createMembersPart({ replica, authorizer, onFailure }),
+    members: createMembersHandler({ replica, authorizer, onFailure }),
     auth: createAuthHandler({ replica, authorizer, records, hasher, onFailure }),
     name: 'default',
     renderMetrics: () => Promise.resolve({ contentType: 'text/plain', text: '' }),

@@ -1,7 +1,7 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
 import { parseRole, parseUserFields, renderRole } from '../../src/auth/records.ts'
-import { addFields, emptyForm, soleValueOf } from '../../src/v2/form.ts'
+import { emptyKeysFormFields, parseFormFieldsInto, parseValueOnlyForm } from '../../src/v2/form.ts'
 import { decodePeerUrls } from '../../src/v2/peer-urls.ts'
 import { createTestApi } from '../test-api.ts'
 
@@ -57,8 +57,8 @@ fuzz(import.meta.url, {
     if (answer?.headers['X-Etcd-Index'] === '0' && method !== 'HEAD') JSON.parse(answer.body)
 
     // The short way to a value is the long way's.
-    const [value, form] = [soleValueOf(body), emptyForm()]
-    if (value !== undefined) expect([addFields(form, body), form.value]).toEqual([undefined, value])
+    const [value, form] = [parseValueOnlyForm(body), emptyKeysFormFields()]
+    if (value !== undefined) expect([parseFormFieldsInto(form, body), form.value]).toEqual([undefined, value])
 
     const role = parseRole(body)
     if (role !== undefined) expect(parseRole(renderRole(role))).toEqual(role)

@@ -1,9 +1,9 @@
 import {
   createRestore,
   createStore,
-  type Outcome,
-  type SnapshotParts,
+  type SnapshotChunkIterator,
   type Store,
+  type StoreCommandResult,
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { sampleSize } from '@cluster/testing/support/sample-size'
@@ -11,7 +11,7 @@ import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { openListingBody } from '../../src/v2/listing-body.ts'
-import { renderEvent, renderFile } from '../../src/v2/node-json.ts'
+import { renderEvent, renderValueResponse } from '../../src/v2/node-json.ts'
 import { type Answer, NaiveStore, NaiveWatcher } from './naive-store.ts'
 
 const watchOptions = fc.record({
@@ -64,14 +64,14 @@ const bodyOf = (
 ): Answer => answerOf(store.read(path, options), path, nowMs)
 
 /** An outcome as the API answers it. */
-function answerOf(outcome: Outcome, path: string, nowMs: number): Answer {
+function answerOf(outcome: StoreCommandResult, path: string, nowMs: number): Answer {
   if (outcome.kind === 'refused') return outcome
   if (outcome.kind === 'changed') {
     const { event } = outcome
     return { kind: 'done', index: event.index, isCreated: event.previous === undefined, body: renderEvent(event) }
   }
   let body = ''
-  if (outcome.kind === 'file') body = renderFile(outcome.node, path, nowMs)
+  if (outcome.kind === 'file') body = renderValueResponse(outcome.node, path, nowMs)
   if (outcome.kind === 'listing') {
     const parts = openListingBody(outcome, path, nowMs)
     while (!parts.isComplete) body += parts.next()
@@ -79,7 +79,7 @@ function answerOf(outcome: Outcome, path: string, nowMs: number): Answer {
   return { kind: 'done', index: outcome.index, isCreated: false, body }
 }
 
-function restored(parts: SnapshotParts): Store {
+function restored(parts: SnapshotChunkIterator): Store {
   const restore = createRestore({ sliceNodesMax: 2, partBytesMax: 600, reclaimSteps: 1 })
   for (let part = parts.next(); part !== undefined; part = parts.next()) restore.add(part)
   return restore.finish()

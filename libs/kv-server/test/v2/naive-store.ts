@@ -2,12 +2,19 @@
  * The store as plainly as it can be written: objects, Maps and whole copies. What the real one is compared with.
  * Written from docs/rules/etcd-v2.md; only ASCII and valid UTF-8 are rendered right.
  */
-import type { AppliedAt, Command, Compare, StoreErrorCode, StoreRefusal, StoreStats } from '@cluster/kv-store/v2'
-import { type ByteString, byteStringOf, textOf } from '@cluster/prelude'
+import type {
+  Command,
+  CommandIndexAndTime,
+  Compare,
+  StoreErrorCode,
+  StoreErrorResult,
+  StoreStats,
+} from '@cluster/kv-store/v2'
+import { type ByteString, byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 
 /** What the API answers: all of it but the header lines. */
 export type Answer =
-  | StoreRefusal
+  | StoreErrorResult
   | { readonly kind: 'done'; readonly index: number; readonly isCreated: boolean; readonly body: string }
 
 type Node = {
@@ -107,7 +114,7 @@ export class NaiveStore {
     this.root.children?.set('1', directory(0))
   }
 
-  apply(command: Command, at: AppliedAt): Answer {
+  apply(command: Command, at: CommandIndexAndTime): Answer {
     this.#nowMs = at.timeMs
     this.#isWhole = false
     switch (command.kind) {
@@ -452,7 +459,9 @@ export class NaiveStore {
   }
 
   #json(value: unknown): ByteString {
-    const text = JSON.stringify(value, (_, part: unknown) => (typeof part === 'string' ? textOf(part) : part))
+    const text = JSON.stringify(value, (_, part: unknown) =>
+      typeof part === 'string' ? decodeUtf8ByteString(part) : part,
+    )
       .replace(/[<>&]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
       .replace(/[\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16)}`)
     return `${byteStringOf(text)}\n`

@@ -1,13 +1,13 @@
-import { isPlainGoJson } from '@cluster/go-text'
-import { pureLatin1 } from '@cluster/prelude'
+import { needsNoJsonEscaping } from '@cluster/go-text'
+import { portableLatin1Codec } from '@cluster/prelude'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { ByteSlabs } from './byte-slabs.ts'
+import { SlabAllocator } from './byte-slabs.ts'
 
 const bytes = (...values: number[]): string => String.fromCharCode(...values)
 
 it('never reports a value as plain that needs escaping, whatever the cell held before', () => {
-  const slabs = new ByteSlabs(pureLatin1)
+  const slabs = new SlabAllocator(portableLatin1Codec)
   const mostlyPlain = fc.array(
     fc.oneof(
       { weight: 30, arbitrary: fc.integer({ min: 0x61, max: 0x7a }) },
@@ -24,7 +24,7 @@ it('never reports a value as plain that needs escaping, whatever the cell held b
         const said = slabs.isPlain(ref, given.length)
         slabs.write(ref, '"'.repeat(given.length))
         slabs.free(ref, given.length)
-        expect(said).toBe(isPlainGoJson(given))
+        expect(said).toBe(needsNoJsonEscaping(given))
       },
     ),
     { numRuns: 500 },

@@ -6,7 +6,7 @@ import type { ByteString, Latin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 
 /** The address of an allocation in 16-byte units: 20 bits of page number, 12 bits of offset. 0 means empty. */
-export type ByteRef = number
+export type SlabAddress = number
 
 const pageBytes = 65_536
 const pagesPerSlab = 1024
@@ -47,7 +47,7 @@ const cellsOf = (cellUnits: number): number => Math.floor(unitsPerPage / cellUni
 
 const classOf = (length: number): number => classOfUnits[(length + 15) >>> 4] ?? 0
 
-export class ByteSlabs {
+export class SlabAllocator {
   readonly #codec: Latin1Codec
   readonly #slabs: Uint8Array[] = [new Uint8Array(firstSlabPages * pageBytes)]
   readonly #slabWords: Uint32Array[] = []
@@ -64,7 +64,7 @@ export class ByteSlabs {
   }
 
   /** Allocates `length` bytes. Returns 0 for length 0. */
-  allocate(length: number): ByteRef {
+  allocate(length: number): SlabAddress {
     if (length === 0) return 0
     if (length > cellBytesMax) return this.#allocatePages(length)
     const sizeClass = classOf(length)
@@ -88,7 +88,7 @@ export class ByteSlabs {
   }
 
   /** Frees an allocation. `length` must be the length that was allocated. */
-  free(ref: ByteRef, length: number): void {
+  free(ref: SlabAddress, length: number): void {
     if (length === 0) return
     if (length > cellBytesMax) {
       this.#freeChain(ref >>> 12)
@@ -122,7 +122,7 @@ export class ByteSlabs {
     return classOf(lengthA) === classOf(lengthB)
   }
 
-  write(ref: ByteRef, text: ByteString): void {
+  write(ref: SlabAddress, text: ByteString): void {
     const number = ref >>> 12
     if (text.length <= cellBytesMax) {
       const bytes = this.#slabOf(number)
@@ -138,7 +138,7 @@ export class ByteSlabs {
     }
   }
 
-  read(ref: ByteRef, length: number): ByteString {
+  read(ref: SlabAddress, length: number): ByteString {
     if (length === 0) return ''
     if (length <= cellBytesMax) {
       const address = addressOf(ref)
@@ -155,14 +155,14 @@ export class ByteSlabs {
   }
 
   /** Bytes `from` to `to` of a value of the given length. */
-  readPart(ref: ByteRef, length: number, from: number, to: number): ByteString {
+  readPart(ref: SlabAddress, length: number, from: number, to: number): ByteString {
     const part = new Uint8Array(to - from)
     this.copy(ref, length, from, to, part, 0)
     return this.#codec.latin1Slice(part, 0, part.length)
   }
 
   /** Copies bytes `from` to `to` of a value of the given length. */
-  copy(ref: ByteRef, length: number, from: number, to: number, target: Uint8Array, at: number): void {
+  copy(ref: SlabAddress, length: number, from: number, to: number, target: Uint8Array, at: number): void {
     if (length <= cellBytesMax) {
       const address = addressOf(ref)
       target.set(this.#slabOf(ref >>> 12).subarray(address + from, address + to), at)
@@ -184,7 +184,7 @@ export class ByteSlabs {
    * Whether the bytes need no escaping in JSON. Checks four bytes at a time, twice as fast as a regular expression. May
    * return false for plain bytes, but never true for bytes that need escaping.
    */
-  isPlain(ref: ByteRef, length: number): boolean {
+  isPlain(ref: SlabAddress, length: number): boolean {
     if (length > cellBytesMax) return false
     const words = this.#slabWords[ref >>> 22] ?? noWords
     const start = (ref & 0x3f_ffff) << 2
@@ -199,7 +199,7 @@ export class ByteSlabs {
   }
 
   /** Whether the stored bytes equal `text.slice(start, end)`. The caller has already compared the lengths. */
-  equals(ref: ByteRef, text: ByteString, start: number, end: number): boolean {
+  equals(ref: SlabAddress, text: ByteString, start: number, end: number): boolean {
     if (end - start > cellBytesMax) return this.read(ref, end - start) === text.slice(start, end)
     const bytes = this.#slabs[ref >>> 22] ?? noBytes
     let address = addressOf(ref)
@@ -274,7 +274,7 @@ export class ByteSlabs {
     this.#freePages = number
   }
 
-  #allocatePages(length: number): ByteRef {
+  #allocatePages(length: number): SlabAddress {
     let first = 0
     for (let left = length; left > 0; left -= pageBytes) {
       const number = this.#takePage()
@@ -339,7 +339,7 @@ function unplainBytes(word: number): number {
 }
 
 /** The byte offset of an allocation within its slab. */
-const addressOf = (ref: ByteRef): number => (ref & 0x3f_ffff) << 4
+const addressOf = (ref: SlabAddress): number => (ref & 0x3f_ffff) << 4
 
 const noBytes = new Uint8Array(0)
 const noWords = new Uint32Array(0)

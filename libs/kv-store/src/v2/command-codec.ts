@@ -1,5 +1,5 @@
 /** Encodes commands as Raft log entries; see docs/formats/keyspace.md. `set` is the hot path. */
-import { type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import { type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { Command, Compare } from './command.ts'
 import { ByteReader, varintBytesMax, writeVarint } from './varint.ts'
@@ -50,7 +50,12 @@ export function encodedSizeMax(command: Command): number {
  *
  * @param codec a native Latin-1 codec such as `Buffer`'s, if available
  */
-export function encodeCommand(command: Command, into: Uint8Array, at: number, codec: Latin1Codec = pureLatin1): number {
+export function encodeCommand(
+  command: Command,
+  into: Uint8Array,
+  at: number,
+  codec: Latin1Codec = portableLatin1Codec,
+): number {
   into[at] = writtenVersion
   into[at + 1] = kindBytes[command.kind]
   const flagsAt = at + 2
@@ -103,7 +108,7 @@ export function encodeCommand(command: Command, into: Uint8Array, at: number, co
  *
  * @throws KvStoreError `kv-store/unknown-version`, `kv-store/invalid-command`
  */
-export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = pureLatin1): Command {
+export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = portableLatin1Codec): Command {
   const version = bytes[0] ?? 0
   if (version > formatVersion) {
     throw new KvStoreError('kv-store/unknown-version', `a command has format ${version}, known is ${formatVersion}`, {

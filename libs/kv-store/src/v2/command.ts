@@ -77,7 +77,7 @@ export type Command =
   | { readonly kind: 'sync'; readonly timeMs: number }
 
 /** An etcd v2 error in response to a command or read, such as "key not found". */
-export type StoreRefusal = {
+export type StoreErrorResult = {
   readonly kind: 'refused'
   readonly code: StoreErrorCode
   /** etcd's `cause` field, possibly empty. Paths in it have no `/1` prefix. */

@@ -4,16 +4,16 @@
  */
 import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
-import type { Slot } from './slot-table.ts'
-import type { ListedNode, ListedPart, Listing, ReadOptions } from './store-port.ts'
-import { liveEpoch, nodeAt, type Tree } from './tree.ts'
+import type { NodeSlot } from './slot-table.ts'
+import type { ListedNode, ListedValueChunk, Listing, ReadOptions } from './store-port.ts'
+import { latestMvccEpoch, readNodeFromSlot, type Tree } from './tree.ts'
 
 /**
  * The MVCC version of the tree that a listing reads: the latest at first, then a pinned one if it needs several chunks.
  */
 type ReadView = { epoch: number }
 
-type Slice = readonly (ListedNode | ListedPart)[]
+type Slice = readonly (ListedNode | ListedValueChunk)[]
 
 /**
  * The size limit for the values and paths in one chunk of a listing. Full paths count, because responses contain them.
@@ -28,17 +28,17 @@ const nothing: readonly never[] = []
 /** Starts a listing of a node. No work is done until `next` is called. */
 export function listNode(
   tree: Tree,
-  slot: Slot,
+  slot: NodeSlot,
   path: StorePath,
   index: number,
   options: ReadOptions,
   nodesPerSlice: number,
 ): Listing {
-  const view: ReadView = { epoch: liveEpoch }
+  const view: ReadView = { epoch: latestMvccEpoch }
   const slices = walk(tree, slot, path.length, options, view, nodesPerSlice)
   let isComplete = false
   const close = (): void => {
-    if (view.epoch !== liveEpoch && !isComplete) tree.closeView(view.epoch)
+    if (view.epoch !== latestMvccEpoch && !isComplete) tree.closeView(view.epoch)
     isComplete = true
   }
   return {
@@ -53,7 +53,7 @@ export function listNode(
       const slice = slices.next()
       if (slice.done === true) close()
       // The remaining chunks are read after other commands, so pin the current version of the tree to stay consistent.
-      else if (view.epoch === liveEpoch) view.epoch = tree.openView()
+      else if (view.epoch === latestMvccEpoch) view.epoch = tree.openView()
       return slice.value
     },
     close,
@@ -64,26 +64,26 @@ export function listNode(
 type Frame = {
   readonly pathLength: number
   /** For a sorted listing: the children in order; `position` is the next one. */
-  readonly sorted: readonly Slot[] | undefined
+  readonly sorted: readonly NodeSlot[] | undefined
   position: number
-  next: Slot
+  next: NodeSlot
 }
 
 /** Walks the subtree depth-first. Yields each full batch of nodes, and returns the last batch. */
 function* walk(
   tree: Tree,
-  top: Slot,
+  top: NodeSlot,
   topPathLength: number,
   { isRecursive, isSorted }: ReadOptions,
   view: ReadView,
   nodesPerSlice: number,
 ): Generator<Slice, Slice, void> {
-  let slice: (ListedNode | ListedPart)[] = []
+  let slice: (ListedNode | ListedValueChunk)[] = []
   let bytes = 0
   let seen = 0
   const stack: Frame[] = []
 
-  const enter = function* (slot: Slot, pathLength: number): Generator<Slice, void, void> {
+  const enter = function* (slot: NodeSlot, pathLength: number): Generator<Slice, void, void> {
     const sorted = isSorted ? yield* sortedChildren(tree, slot, view, nodesPerSlice) : undefined
     stack.push({ pathLength, sorted, position: 0, next: isSorted ? 0 : tree.firstChild(slot, view.epoch) })
   }
@@ -95,7 +95,7 @@ function* walk(
     return taken
   }
   const list = function* (
-    slot: Slot,
+    slot: NodeSlot,
     name: ByteString,
     pathLength: number,
     depth: number,
@@ -105,10 +105,10 @@ function* walk(
     const isNamePlain = tree.isNamePlain(slot)
     bytes += pathLength + Math.min(length, valueChunkBytes)
     if (length <= valueChunkBytes) {
-      slice.push({ ...nodeAt(tree, version), name, isNamePlain, depth, bytesLeft: 0 })
+      slice.push({ ...readNodeFromSlot(tree, version), name, isNamePlain, depth, bytesLeft: 0 })
       return
     }
-    slice.push({ ...nodeAt(tree, version, ''), name, isNamePlain, depth, bytesLeft: length })
+    slice.push({ ...readNodeFromSlot(tree, version, ''), name, isNamePlain, depth, bytesLeft: length })
     // Yield the node before its value, so that little work is wasted if the client has disconnected.
     for (let at = 0; at < length; at += valueChunkBytes) {
       yield take()
@@ -122,7 +122,7 @@ function* walk(
   yield* list(top, '', topPathLength, 0)
   if (tree.isDirectory(top)) yield* enter(top, topPathLength)
   for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
-    let child: Slot
+    let child: NodeSlot
     if (frame.sorted === undefined) {
       child = frame.next
       if (child !== 0) frame.next = tree.nextSibling(child, view.epoch)
@@ -148,11 +148,11 @@ function* walk(
  */
 function* sortedChildren(
   tree: Tree,
-  directory: Slot,
+  directory: NodeSlot,
   view: ReadView,
   nodesPerSlice: number,
-): Generator<readonly never[], readonly Slot[], void> {
-  const children: { readonly name: ByteString; readonly slot: Slot }[] = []
+): Generator<readonly never[], readonly NodeSlot[], void> {
+  const children: { readonly name: ByteString; readonly slot: NodeSlot }[] = []
   let seen = 0
   let slot = tree.firstChild(directory, view.epoch)
   while (slot !== 0) {

@@ -3,8 +3,8 @@
  * insertion splits at most two buckets, so there is never a pause for rehashing.
  */
 import type { ByteString } from '@cluster/prelude'
-import type { ByteSlabs } from './byte-slabs.ts'
-import { nameLengthMask, type Slot, type SlotTable, slotField } from './slot-table.ts'
+import type { SlabAllocator } from './byte-slabs.ts'
+import { type NodeSlot, type NodeSlotTable, nameLengthMask, slotFieldOffset } from './slot-table.ts'
 
 const bucketsPerChunk = 65_536
 const firstBuckets = 256
@@ -21,9 +21,9 @@ export function finalizeHash(hash: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0
 }
 
-export class NameIndex {
-  readonly #slots: SlotTable
-  readonly #slabs: ByteSlabs
+export class ChildNameHashTable {
+  readonly #slots: NodeSlotTable
+  readonly #slabs: SlabAllocator
   readonly #seed: number
   readonly #chunks: Uint32Array[] = [new Uint32Array(firstBuckets)]
   #bucketCount = firstBuckets
@@ -32,7 +32,7 @@ export class NameIndex {
   #count = 0
 
   /** @param seed kept secret from clients, to prevent hash flooding */
-  constructor(slots: SlotTable, slabs: ByteSlabs, seed: number) {
+  constructor(slots: NodeSlotTable, slabs: SlabAllocator, seed: number) {
     this.#slots = slots
     this.#slabs = slabs
     this.#seed = seed | 0
@@ -47,19 +47,19 @@ export class NameIndex {
   }
 
   /** The initial hash state for names in a directory. */
-  startHash(parent: Slot): number {
+  startHash(parent: NodeSlot): number {
     return Math.imul(parent, 0x9e3779b1) ^ this.#seed
   }
 
   /** The hash of the name `path[start]` to `path[end - 1]` in a directory. */
-  hash(parent: Slot, path: ByteString, start: number, end: number): number {
+  hash(parent: NodeSlot, path: ByteString, start: number, end: number): number {
     let hash = this.startHash(parent)
     for (let at = start; at < end; at++) hash = hashCharacter(hash, path.charCodeAt(at))
     return finalizeHash(hash)
   }
 
   /** Returns the directory's child with that name, or 0 if there is none. */
-  find(parent: Slot, path: ByteString, start: number, end: number, hash: number): Slot {
+  find(parent: NodeSlot, path: ByteString, start: number, end: number, hash: number): NodeSlot {
     const length = end - start
     const chunks = this.#slots.chunks
     let slot = this.#head(this.#bucketOf(hash))
@@ -68,22 +68,22 @@ export class NameIndex {
       if (chunk === undefined) return 0
       const at = (slot & 0xffff) << 4
       if (
-        chunk[at | slotField.hash] === hash &&
-        chunk[at | slotField.parent] === parent &&
-        ((chunk[at | slotField.nameLengthAndFlags] ?? 0) & nameLengthMask) === length &&
-        this.#slabs.equals(chunk[at | slotField.nameRef] ?? 0, path, start, end)
+        chunk[at | slotFieldOffset.hash] === hash &&
+        chunk[at | slotFieldOffset.parent] === parent &&
+        ((chunk[at | slotFieldOffset.nameLengthAndFlags] ?? 0) & nameLengthMask) === length &&
+        this.#slabs.equals(chunk[at | slotFieldOffset.nameRef] ?? 0, path, start, end)
       ) {
         return slot
       }
-      slot = chunk[at | slotField.hashNext] ?? 0
+      slot = chunk[at | slotFieldOffset.hashNext] ?? 0
     }
     return 0
   }
 
   /** Inserts a node whose parent, name and hash are already set. */
-  add(slot: Slot): void {
-    const bucket = this.#bucketOf(this.#slots.get(slot, slotField.hash))
-    this.#slots.set(slot, slotField.hashNext, this.#head(bucket))
+  add(slot: NodeSlot): void {
+    const bucket = this.#bucketOf(this.#slots.get(slot, slotFieldOffset.hash))
+    this.#slots.set(slot, slotFieldOffset.hashNext, this.#head(bucket))
     this.#setHead(bucket, slot)
     this.#count++
     // Keep the load factor at 0.5, because each step along a chain is a cache miss.
@@ -93,9 +93,9 @@ export class NameIndex {
     }
   }
 
-  remove(slot: Slot): void {
-    const bucket = this.#bucketOf(this.#slots.get(slot, slotField.hash))
-    const next = this.#slots.get(slot, slotField.hashNext)
+  remove(slot: NodeSlot): void {
+    const bucket = this.#bucketOf(this.#slots.get(slot, slotFieldOffset.hash))
+    const next = this.#slots.get(slot, slotFieldOffset.hashNext)
     let current = this.#head(bucket)
     if (current === slot) {
       this.#setHead(bucket, next)
@@ -103,12 +103,12 @@ export class NameIndex {
       let previous = current
       while (current !== slot && current !== 0) {
         previous = current
-        current = this.#slots.get(current, slotField.hashNext)
+        current = this.#slots.get(current, slotFieldOffset.hashNext)
       }
       if (current === 0) return
-      this.#slots.set(previous, slotField.hashNext, next)
+      this.#slots.set(previous, slotFieldOffset.hashNext, next)
     }
-    this.#slots.set(slot, slotField.hashNext, 0)
+    this.#slots.set(slot, slotFieldOffset.hashNext, 0)
     this.#count--
   }
 
@@ -121,11 +121,11 @@ export class NameIndex {
     return bucket < this.#bucketCount ? bucket : (hash & (this.#half - 1)) >>> 0
   }
 
-  #head(bucket: number): Slot {
+  #head(bucket: number): NodeSlot {
     return this.#chunks[bucket >>> 16]?.[bucket & 0xffff] ?? 0
   }
 
-  #setHead(bucket: number, slot: Slot): void {
+  #setHead(bucket: number, slot: NodeSlot): void {
     const chunk = this.#chunks[bucket >>> 16]
     if (chunk !== undefined) chunk[bucket & 0xffff] = slot
   }
@@ -140,12 +140,12 @@ export class NameIndex {
     let kept = 0
     let moved = 0
     while (slot !== 0) {
-      const next = this.#slots.get(slot, slotField.hashNext)
-      if ((this.#slots.get(slot, slotField.hash) & (this.#half * 2 - 1)) >>> 0 === added) {
-        this.#slots.set(slot, slotField.hashNext, moved)
+      const next = this.#slots.get(slot, slotFieldOffset.hashNext)
+      if ((this.#slots.get(slot, slotFieldOffset.hash) & (this.#half * 2 - 1)) >>> 0 === added) {
+        this.#slots.set(slot, slotFieldOffset.hashNext, moved)
         moved = slot
       } else {
-        this.#slots.set(slot, slotField.hashNext, kept)
+        this.#slots.set(slot, slotFieldOffset.hashNext, kept)
         kept = slot
       }
       slot = next

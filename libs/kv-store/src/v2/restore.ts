@@ -1,14 +1,21 @@
 /** Rebuilds a store from a snapshot that arrives in chunks; see docs/formats/keyspace.md. */
-import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import { assert, type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
 import type { StoreNode } from './event.ts'
-import type { Slot } from './slot-table.ts'
-import { eventActions, eventFlag, formatVersion, nodeFlag, partHeaderBytes, recordTag } from './snapshot-format.ts'
+import type { NodeSlot } from './slot-table.ts'
+import {
+  eventActions,
+  eventFlag,
+  formatVersion,
+  nodeFlag,
+  recordTag,
+  snapshotChunkHeaderBytes,
+} from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import { createStoreState, type StoreOptions, TreeStore } from './store.ts'
 import type { Store } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
-import { rootSlot } from './tree.ts'
+import { rootNodeSlot } from './tree.ts'
 import { ByteReader } from './varint.ts'
 
 /** A restore in progress. */
@@ -37,7 +44,7 @@ class PartReader implements Restore {
   readonly #codec: Latin1Codec
   readonly #state: StoreState
   /** The stack of directories from the root to the last restored node. */
-  readonly #directories: Slot[] = [rootSlot]
+  readonly #directories: NodeSlot[] = [rootNodeSlot]
   #partCount = 0
   #nodeCount = 0
   #hasHeader = false
@@ -46,7 +53,7 @@ class PartReader implements Restore {
   #unfinished: Unfinished | undefined
 
   constructor(options: StoreOptions) {
-    this.#codec = options.codec ?? pureLatin1
+    this.#codec = options.codec ?? portableLatin1Codec
     this.#state = createStoreState(options)
   }
 
@@ -61,11 +68,12 @@ class PartReader implements Restore {
         },
       )
     }
-    if (version !== formatVersion || part.length < partHeaderBytes) throw this.#invalid('this is no part of a snapshot')
+    if (version !== formatVersion || part.length < snapshotChunkHeaderBytes)
+      throw this.#invalid('this is no part of a snapshot')
     const number = new DataView(part.buffer, part.byteOffset, part.byteLength).getUint32(1, true)
     if (number !== this.#partCount) throw this.#invalid(`part ${number} stands where ${this.#partCount} belongs`)
     if (this.#isComplete) throw this.#invalid('there is a part after the last one')
-    const reader = new ByteReader(part, partHeaderBytes)
+    const reader = new ByteReader(part, snapshotChunkHeaderBytes)
     while (reader.left > 0) {
       this.#readRecord(reader)
       if (reader.isBroken) throw this.#invalid('a record ends too early')

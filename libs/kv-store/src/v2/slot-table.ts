@@ -5,13 +5,13 @@
 import { KvStoreError } from '../errors.ts'
 
 /** The index of a node in the table; 0 means no node. */
-export type Slot = number
+export type NodeSlot = number
 
 /**
  * The offsets of the 32-bit fields in a node's slot. Directories, removed nodes and old MVCC versions reuse some
  * fields.
  */
-export const slotField = {
+export const slotFieldOffset = {
   /** The parent directory. In an old MVCC version of a node: the current node. */
   parent: 0,
   /** Siblings, in the order in which they were added. */
@@ -69,54 +69,54 @@ export const nameLengthMask = 0xff_ffff
 const slotsPerChunk = 65_536
 const firstChunkSlots = 1024
 
-export class SlotTable {
+export class NodeSlotTable {
   /** For hot loops: word `w` of node `s` is `chunks[s >>> 16][(s & 0xffff) << 4 | w]`. */
   readonly chunks: Uint32Array[] = [new Uint32Array(firstChunkSlots * 16)]
   readonly #floats: Float64Array[] = []
   #capacity = firstChunkSlots
   #used = 1
-  #free: Slot = 0
+  #free: NodeSlot = 0
 
   constructor() {
     this.#mapFloats(0)
   }
 
-  get(slot: Slot, word: number): number {
+  get(slot: NodeSlot, word: number): number {
     const chunk = this.chunks[slot >>> 16]
     return chunk === undefined ? 0 : (chunk[((slot & 0xffff) << 4) | word] ?? 0)
   }
 
-  set(slot: Slot, word: number, value: number): void {
+  set(slot: NodeSlot, word: number, value: number): void {
     const chunk = this.chunks[slot >>> 16]
     if (chunk !== undefined) chunk[((slot & 0xffff) << 4) | word] = value
   }
 
   /** The float64 in two neighbouring words, the first of which is even. */
-  getFloat(slot: Slot, word: number): number {
+  getFloat(slot: NodeSlot, word: number): number {
     return this.#floats[slot >>> 16]?.[((slot & 0xffff) << 3) | (word >>> 1)] ?? 0
   }
 
-  setFloat(slot: Slot, word: number, value: number): void {
+  setFloat(slot: NodeSlot, word: number, value: number): void {
     const floats = this.#floats[slot >>> 16]
     if (floats !== undefined) floats[((slot & 0xffff) << 3) | (word >>> 1)] = value
   }
 
   /** Returns a zeroed slot. */
-  allocate(): Slot {
+  allocate(): NodeSlot {
     const free = this.#free
     if (free !== 0) {
-      this.#free = this.get(free, slotField.hashNext)
-      this.set(free, slotField.hashNext, 0)
+      this.#free = this.get(free, slotFieldOffset.hashNext)
+      this.set(free, slotFieldOffset.hashNext, 0)
       return free
     }
     if (this.#used === this.#capacity) this.#grow()
     return this.#used++
   }
 
-  release(slot: Slot): void {
+  release(slot: NodeSlot): void {
     const at = (slot & 0xffff) << 4
     this.chunks[slot >>> 16]?.fill(0, at, at + 16)
-    this.set(slot, slotField.hashNext, this.#free)
+    this.set(slot, slotFieldOffset.hashNext, this.#free)
     this.#free = slot
   }
 

@@ -6,9 +6,9 @@ export const formatVersion = 2
  * Older members must be able to read what we write, so raise this one release after `formatVersion`
  * (docs/formats/peer.md).
  */
-export const writtenVersion = 2
+export const writtenFormatVersion = 2
 /** Each part starts with the format version (1 byte) and its sequence number (4 bytes). */
-export const partHeaderBytes = 5
+export const snapshotChunkHeaderBytes = 5
 
 /** First byte of a record. */
 export const recordTag = { header: 1, node: 2, event: 3, more: 4, end: 5 } as const

@@ -1,11 +1,18 @@
 /** Serializes a point-in-time copy of the store into snapshot chunks; see docs/formats/keyspace.md. */
-import { pureLatin1 } from '@cluster/prelude'
+import { portableLatin1Codec } from '@cluster/prelude'
 import type { StoreEvent, StoreNode } from './event.ts'
-import { nameLengthMask, type Slot, slotField } from './slot-table.ts'
-import { eventActions, eventFlag, nodeFlag, partHeaderBytes, recordTag, writtenVersion } from './snapshot-format.ts'
+import { type NodeSlot, nameLengthMask, slotFieldOffset } from './slot-table.ts'
+import {
+  eventActions,
+  eventFlag,
+  nodeFlag,
+  recordTag,
+  snapshotChunkHeaderBytes,
+  writtenFormatVersion,
+} from './snapshot-format.ts'
 import { counterNames } from './stats.ts'
 import type { StoreState } from './store-state.ts'
-import { rootSlot, type Tree } from './tree.ts'
+import { rootNodeSlot, type Tree } from './tree.ts'
 import { varintBytesMax, writeVarint } from './varint.ts'
 
 /** The largest record header is an event's: four bytes, three floats and eight varints. */
@@ -14,7 +21,7 @@ const recordHeadBytesMax = 4 + 3 * 8 + 8 * varintBytesMax
 /** Packs records into snapshot chunks; a record that does not fit continues in the next chunk. */
 class PartWriter {
   readonly bytes: Uint8Array
-  at = partHeaderBytes
+  at = snapshotChunkHeaderBytes
   readonly #view: DataView
   #number = 0
 
@@ -42,10 +49,10 @@ class PartWriter {
 
   /** Returns the finished snapshot chunk, and starts the next one in the same buffer. */
   take(): Uint8Array {
-    this.bytes[0] = writtenVersion
+    this.bytes[0] = writtenFormatVersion
     this.#view.setUint32(1, this.#number++, true)
     const part = this.bytes.subarray(0, this.at)
-    this.at = partHeaderBytes
+    this.at = snapshotChunkHeaderBytes
     return part
   }
 }
@@ -80,7 +87,7 @@ function* encodeParts(
   for (const value of header) writer.varint(value)
 
   let depth = 0
-  let slot = tree.firstChild(rootSlot, epoch)
+  let slot = tree.firstChild(rootNodeSlot, epoch)
   while (slot !== 0) {
     if (writer.room < recordHeadBytesMax) yield writer.take()
     yield* writeNode(writer, tree, slot, tree.versionAt(slot, epoch), depth)
@@ -92,7 +99,7 @@ function* encodeParts(
     }
     let next = tree.nextSibling(slot, epoch)
     while (next === 0 && depth > 0) {
-      slot = tree.slots.get(slot, slotField.parent)
+      slot = tree.slots.get(slot, slotFieldOffset.parent)
       depth--
       next = tree.nextSibling(slot, epoch)
     }
@@ -113,7 +120,7 @@ function* encodeParts(
     writeEventNode(writer, previous)
     const text = path + (node?.value ?? '') + (previous?.value ?? '')
     yield* writePayload(writer, text.length, (from, to, target, at) =>
-      pureLatin1.latin1Write(target, text.slice(from, to), at),
+      portableLatin1Codec.latin1Write(target, text.slice(from, to), at),
     )
   }
 
@@ -140,17 +147,17 @@ function writeEventNode(writer: PartWriter, node: StoreNode | undefined): void {
 function* writeNode(
   writer: PartWriter,
   tree: Tree,
-  slot: Slot,
-  version: Slot,
+  slot: NodeSlot,
+  version: NodeSlot,
   depth: number,
 ): Generator<Uint8Array, void, void> {
   const { slots, slabs } = tree
   const isDirectory = tree.isDirectory(slot)
   const deadlineMs = tree.deadlineOf(version)
-  const nameRef = slots.get(slot, slotField.nameRef)
-  const nameLength = slots.get(slot, slotField.nameLengthAndFlags) & nameLengthMask
-  const valueRef = isDirectory ? 0 : slots.get(version, slotField.valueRef)
-  const valueLength = isDirectory ? 0 : slots.get(version, slotField.valueLength)
+  const nameRef = slots.get(slot, slotFieldOffset.nameRef)
+  const nameLength = slots.get(slot, slotFieldOffset.nameLengthAndFlags) & nameLengthMask
+  const valueRef = isDirectory ? 0 : slots.get(version, slotFieldOffset.valueRef)
+  const valueLength = isDirectory ? 0 : slots.get(version, slotFieldOffset.valueLength)
   writer.byte(recordTag.node)
   writer.byte((isDirectory ? nodeFlag.isDirectory : 0) | (deadlineMs === undefined ? 0 : nodeFlag.hasDeadline))
   if (deadlineMs !== undefined) writer.float(deadlineMs)

@@ -3,11 +3,11 @@
  * could take more than a few milliseconds is returned in slices, and the caller yields to the event loop between them.
  */
 import type { ByteString } from '@cluster/prelude'
-import type { Command, DeadlineMs, StorePath, StoreRefusal } from './command.ts'
+import type { Command, DeadlineMs, StoreErrorResult, StorePath } from './command.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 
 /** The log index of a command and the time at which it was proposed. */
-export type AppliedAt = { readonly index: number; readonly timeMs: number }
+export type CommandIndexAndTime = { readonly index: number; readonly timeMs: number }
 
 export type ReadOptions = { readonly isRecursive: boolean; readonly isSorted: boolean }
 
@@ -19,12 +19,12 @@ export type ListedNode = StoreNode & {
   readonly isNamePlain: boolean
   /** The depth below the requested node, which has depth 0. */
   readonly depth: number
-  /** How many bytes of the value follow as `ListedPart`s: 0 for a small value, all of them for a large one. */
+  /** How many bytes of the value follow as `ListedValueChunk`s: 0 for a small value, all of them for a large one. */
   readonly bytesLeft: number
 }
 
 /** The next chunk of the preceding node's large value. */
-export type ListedPart = { readonly more: ByteString; readonly bytesLeft: number }
+export type ListedValueChunk = { readonly more: ByteString; readonly bytesLeft: number }
 
 /**
  * An incremental read of a directory or a large value. It shows the tree as of `index`, regardless of later commands.
@@ -39,7 +39,7 @@ export interface Listing {
    * Returns the next batch of nodes after a few milliseconds of work; it is empty while sorting. Make the first call
    * before any other command is applied. Continue until `isComplete`, or cancel with `close`.
    */
-  next(): readonly (ListedNode | ListedPart)[]
+  next(): readonly (ListedNode | ListedValueChunk)[]
   close(): void
 }
 
@@ -47,10 +47,10 @@ export interface Listing {
 export type ReadResult =
   | { readonly kind: 'file'; readonly index: number; readonly node: StoreNode }
   | Listing
-  | StoreRefusal
+  | StoreErrorResult
 
 /** The result of a command: a read result for `get`, the new index for `sync`, an event or a refusal for the others. */
-export type Outcome =
+export type StoreCommandResult =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
   | { readonly kind: 'synced'; readonly index: number }
   | ReadResult
@@ -79,14 +79,14 @@ export interface Watcher {
   close(): void
 }
 
-export type WatchResult = { readonly kind: 'watching'; readonly watcher: Watcher } | StoreRefusal
+export type WatchResult = { readonly kind: 'watching'; readonly watcher: Watcher } | StoreErrorResult
 
 export interface Store {
   /** The store index: X-Etcd-Index. */
   readonly index: number
   /** The number of nodes, including directories. */
   readonly nodeCount: number
-  apply(command: Command, at: AppliedAt): Outcome
+  apply(command: Command, at: CommandIndexAndTime): StoreCommandResult
   read(path: StorePath, options: ReadOptions): ReadResult
   /** For the server's own use (auth, membership): the value of a file, undefined when there is none. Not counted in the stats. */
   valueOf(path: StorePath): ByteString | undefined
@@ -111,12 +111,12 @@ export interface Store {
    * Starts a point-in-time snapshot. Commands may be applied while its parts are produced, each in a few milliseconds.
    * Format: docs/formats/keyspace.md.
    */
-  snapshot(): SnapshotParts
+  snapshot(): SnapshotChunkIterator
   /**
    * Like `snapshot`, for consistency hashing: stores with the same `snapshotVersion` and commands produce the same
    * bytes.
    */
-  content(): SnapshotParts
+  content(): SnapshotChunkIterator
   /**
    * Replaces this store's state with that of `later`, which was restored from a newer snapshot and must not be used
    * afterwards. Open watchers have missed events and are closed as overrun.
@@ -124,7 +124,7 @@ export interface Store {
   skipTo(later: Store): void
 }
 
-export interface SnapshotParts {
+export interface SnapshotChunkIterator {
   /** Returns the next part (at most 256 KiB), or undefined at the end. The buffer is reused by the following call. */
   next(): Uint8Array | undefined
   close(): void

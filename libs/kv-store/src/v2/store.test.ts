@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Command, Outcome, StoreEvent, StoreNode, Watcher } from '../v2.ts'
+import type { Command, StoreCommandResult, StoreEvent, StoreNode, Watcher } from '../v2.ts'
 import { createStore } from './store.ts'
 
 const nowMs = 1_700_000_000_000
@@ -8,7 +8,8 @@ const nowMs = 1_700_000_000_000
 function openTestStore(options: Parameters<typeof createStore>[0] = {}) {
   const store = createStore(options)
   let logIndex = 0
-  const apply = (command: Command, timeMs = nowMs): Outcome => store.apply(command, { index: ++logIndex, timeMs })
+  const apply = (command: Command, timeMs = nowMs): StoreCommandResult =>
+    store.apply(command, { index: ++logIndex, timeMs })
   const set = (path: string, value = '', more: Partial<Extract<Command, { kind: 'set' }>> = {}) =>
     apply({ kind: 'set', path, value, isDirectory: false, deadlineMs: undefined, isRefresh: false, ...more })
   const update = (path: string, value = '', more: Partial<Extract<Command, { kind: 'update' }>> = {}) =>
@@ -24,7 +25,8 @@ function openTestStore(options: Parameters<typeof createStore>[0] = {}) {
   return { store, apply, set, update, remove, get, watch }
 }
 
-const eventOf = (outcome: Outcome): StoreEvent | undefined => (outcome.kind === 'changed' ? outcome.event : undefined)
+const eventOf = (outcome: StoreCommandResult): StoreEvent | undefined =>
+  outcome.kind === 'changed' ? outcome.event : undefined
 const file = (value: string, createdIndex: number, modifiedIndex = createdIndex): Partial<StoreNode> => ({
   value,
   createdIndex,

@@ -2,29 +2,29 @@
  * The etcd v2 store: applies commands and produces results, events and snapshots. The order of each operation's checks,
  * and its effect on the stats, follow docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
  */
-import { assert, type ByteString, type Latin1Codec, pureLatin1 } from '@cluster/prelude'
+import { assert, type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import { clientPath } from './client-path.ts'
-import type { Command, Compare, DeadlineMs, StoreErrorCode, StorePath, StoreRefusal } from './command.ts'
+import type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
 import { listNode, valueChunkBytes } from './listing.ts'
-import type { Slot } from './slot-table.ts'
+import type { NodeSlot } from './slot-table.ts'
 import { encodeContentForHash, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
 import type {
-  AppliedAt,
-  Outcome,
+  CommandIndexAndTime,
   ReadOptions,
   ReadResult,
-  SnapshotParts,
+  SnapshotChunkIterator,
   Store,
+  StoreCommandResult,
   StoreStats,
   Watcher,
   WatchOptions,
   WatchResult,
 } from './store-port.ts'
 import type { StoreState } from './store-state.ts'
-import { liveEpoch, nodeAt, Tree } from './tree.ts'
+import { latestMvccEpoch, readNodeFromSlot, Tree } from './tree.ts'
 import { WatchHistory } from './watch-history.ts'
 import { HubWatcher, WatcherHub } from './watcher-hub.ts'
 
@@ -83,7 +83,7 @@ export function createStoreFromNodes(index: number, nodes: Iterable<ImportedNode
 
 /** The state of an empty store. */
 export function createStoreState({
-  codec = pureLatin1,
+  codec = portableLatin1Codec,
   hashSeed = 0,
   historyBytesMax = storeLimits.historyBytesMax,
   sliceNodesMax = 2000,
@@ -102,7 +102,7 @@ export function createStoreState({
 }
 
 /** `/`, `/0` and `/1` are the first three nodes and can be neither changed nor removed. */
-const lastReadOnlySlot: Slot = 3
+const lastReadOnlySlot: NodeSlot = 3
 
 /** Expiry (`sync`) commands are rare, so each can afford to free more deleted nodes. */
 const reclaimFactorOfSync = 512
@@ -143,7 +143,7 @@ export class TreeStore implements Store {
     else this.#counters.getsFail++
   }
 
-  apply(command: Command, at: AppliedAt): Outcome {
+  apply(command: Command, at: CommandIndexAndTime): StoreCommandResult {
     if (this.#tree.hasGarbage) {
       const steps = this.#state.reclaimSteps
       this.#tree.reclaim(command.kind === 'sync' ? steps * reclaimFactorOfSync : steps)
@@ -186,7 +186,7 @@ export class TreeStore implements Store {
     if (tree.isDirectory(slot) || tree.valueLengthOf(slot) > valueChunkBytes) {
       return listNode(tree, slot, path, this.index, options, this.#state.sliceNodesMax)
     }
-    return { kind: 'file', index: this.index, node: nodeAt(tree, slot) }
+    return { kind: 'file', index: this.index, node: readNodeFromSlot(tree, slot) }
   }
 
   valueOf(path: StorePath): ByteString | undefined {
@@ -204,7 +204,11 @@ export class TreeStore implements Store {
     const slot = tree.walk(path)
     if (slot === 0 || !tree.isDirectory(slot)) return undefined
     const names: ByteString[] = []
-    for (let child = tree.firstChild(slot, liveEpoch); child !== 0; child = tree.nextSibling(child, liveEpoch)) {
+    for (
+      let child = tree.firstChild(slot, latestMvccEpoch);
+      child !== 0;
+      child = tree.nextSibling(child, latestMvccEpoch)
+    ) {
       names.push(tree.nameOf(child))
     }
     return names.sort()
@@ -224,15 +228,15 @@ export class TreeStore implements Store {
     return { kind: 'watching', watcher }
   }
 
-  snapshot(): SnapshotParts {
+  snapshot(): SnapshotChunkIterator {
     return this.#openParts(encodeSnapshot)
   }
 
-  content(): SnapshotParts {
+  content(): SnapshotChunkIterator {
     return this.#openParts(encodeContentForHash)
   }
 
-  #openParts(encode: typeof encodeSnapshot): SnapshotParts {
+  #openParts(encode: typeof encodeSnapshot): SnapshotChunkIterator {
     const tree = this.#tree
     const epoch = tree.openView()
     const parts = encode(this.#state, epoch)
@@ -260,7 +264,7 @@ export class TreeStore implements Store {
     this.#hub.endAll()
   }
 
-  #set(command: Extract<Command, { kind: 'set' }>, timeMs: number): Outcome {
+  #set(command: Extract<Command, { kind: 'set' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh, deadlineMs } = command
     const tree = this.#tree
     let slot = tree.walk(path)
@@ -277,7 +281,7 @@ export class TreeStore implements Store {
       return slot <= lastReadOnlySlot ? this.#refuse(107, '/') : this.#refuse(102, path)
     }
     this.#counters.setsSuccess++
-    const previous = nodeAt(tree, slot)
+    const previous = readNodeFromSlot(tree, slot)
     const index = ++this.#state.index
     if (command.isDirectory) {
       tree.remove(slot)
@@ -293,7 +297,13 @@ export class TreeStore implements Store {
     return this.#publish({ action: 'set', index, path, node, previous, timeMs, isRefresh })
   }
 
-  #create(path: StorePath, value: ByteString, isDirectory: boolean, deadlineMs: DeadlineMs, timeMs: number): Outcome {
+  #create(
+    path: StorePath,
+    value: ByteString,
+    isDirectory: boolean,
+    deadlineMs: DeadlineMs,
+    timeMs: number,
+  ): StoreCommandResult {
     const tree = this.#tree
     const slot = tree.walk(path)
     if (slot === 0 && tree.stop.code === 100) {
@@ -317,7 +327,7 @@ export class TreeStore implements Store {
     isDirectory: boolean,
     deadlineMs: DeadlineMs,
     timeMs: number,
-  ): Outcome {
+  ): StoreCommandResult {
     const tree = this.#tree
     const index = ++this.#state.index
     const slot = tree.addAtStop(path, isDirectory, index)
@@ -327,7 +337,7 @@ export class TreeStore implements Store {
     return this.#publish({ action, index, path, node, previous: undefined, timeMs, isRefresh: false })
   }
 
-  #update(command: Extract<Command, { kind: 'update' }>, timeMs: number): Outcome {
+  #update(command: Extract<Command, { kind: 'update' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -343,7 +353,7 @@ export class TreeStore implements Store {
     return this.#change('update', slot, command, timeMs, isRefresh)
   }
 
-  #compareAndSwap(command: Extract<Command, { kind: 'compare-and-swap' }>, timeMs: number): Outcome {
+  #compareAndSwap(command: Extract<Command, { kind: 'compare-and-swap' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh, compare } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -368,7 +378,7 @@ export class TreeStore implements Store {
   /** The write step of update and compare-and-swap, after their checks have passed. */
   #change(
     action: 'update' | 'compareAndSwap',
-    slot: Slot,
+    slot: NodeSlot,
     {
       path,
       value,
@@ -376,9 +386,9 @@ export class TreeStore implements Store {
     }: { readonly path: StorePath; readonly value: ByteString; readonly deadlineMs: DeadlineMs },
     timeMs: number,
     isRefresh: boolean,
-  ): Outcome {
+  ): StoreCommandResult {
     const tree = this.#tree
-    const previous = nodeAt(tree, slot)
+    const previous = readNodeFromSlot(tree, slot)
     const created = previous.createdIndex
     const index = ++this.#state.index
     // As in etcd, a directory's stored modifiedIndex stays, although the response shows the new one
@@ -392,7 +402,7 @@ export class TreeStore implements Store {
     return this.#publish({ action, index, path, node, previous, timeMs, isRefresh })
   }
 
-  #delete(command: Extract<Command, { kind: 'delete' }>, timeMs: number): Outcome {
+  #delete(command: Extract<Command, { kind: 'delete' }>, timeMs: number): StoreCommandResult {
     const { path, isRecursive } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -415,7 +425,10 @@ export class TreeStore implements Store {
     return this.#remove('delete', slot, path, timeMs)
   }
 
-  #compareAndDelete({ path, compare }: Extract<Command, { kind: 'compare-and-delete' }>, timeMs: number): Outcome {
+  #compareAndDelete(
+    { path, compare }: Extract<Command, { kind: 'compare-and-delete' }>,
+    timeMs: number,
+  ): StoreCommandResult {
     const tree = this.#tree
     const slot = tree.walk(path)
     if (slot === 0) {
@@ -427,7 +440,7 @@ export class TreeStore implements Store {
     return this.#refuseOnMismatch(slot, compare) ?? this.#remove('compareAndDelete', slot, path, timeMs)
   }
 
-  #sync(untilMs: number, timeMs: number): Outcome {
+  #sync(untilMs: number, timeMs: number): StoreCommandResult {
     const tree = this.#tree
     for (let left = storeLimits.expiriesPerSync; left > 0; left--) {
       const slot = tree.nextToExpire()
@@ -439,9 +452,14 @@ export class TreeStore implements Store {
     return { kind: 'synced', index: this.index }
   }
 
-  #remove(action: 'delete' | 'compareAndDelete' | 'expire', slot: Slot, path: StorePath, timeMs: number): Outcome {
+  #remove(
+    action: 'delete' | 'compareAndDelete' | 'expire',
+    slot: NodeSlot,
+    path: StorePath,
+    timeMs: number,
+  ): StoreCommandResult {
     const tree = this.#tree
-    const previous = nodeAt(tree, slot)
+    const previous = readNodeFromSlot(tree, slot)
     const index = ++this.#state.index
     const event: StoreEvent = { action, index, path, node: undefined, previous, timeMs, isRefresh: false }
     if (this.#hub.size > 0) {
@@ -458,14 +476,14 @@ export class TreeStore implements Store {
     return this.#publish(event)
   }
 
-  #publish(event: StoreEvent): Outcome {
+  #publish(event: StoreEvent): StoreCommandResult {
     this.#history.add(event)
     if (!event.isRefresh) this.#hub.notify(event)
     return { kind: 'changed', event }
   }
 
   /** Describes a node that was just written. It reuses the caller's value, because reading it back would copy it. */
-  #written(slot: Slot, value: ByteString | undefined, modifiedIndex: number, createdIndex: number): StoreNode {
+  #written(slot: NodeSlot, value: ByteString | undefined, modifiedIndex: number, createdIndex: number): StoreNode {
     const tree = this.#tree
     return {
       value: tree.isDirectory(slot) ? undefined : value,
@@ -476,16 +494,16 @@ export class TreeStore implements Store {
     }
   }
 
-  #refuse(code: StoreErrorCode, cause: ByteString): StoreRefusal {
+  #refuse(code: StoreErrorCode, cause: ByteString): StoreErrorResult {
     return { kind: 'refused', code, cause: clientPath(cause), index: this.index }
   }
 
   /** The error for a failed path lookup: key not found, or not a directory. */
-  #refuseAtStop(path: StorePath): StoreRefusal {
+  #refuseAtStop(path: StorePath): StoreErrorResult {
     return this.#refuse(this.#tree.stop.code, path.slice(0, this.#tree.stop.end))
   }
 
-  #refuseOnMismatch(slot: Slot, { value, index }: Compare): StoreRefusal | undefined {
+  #refuseOnMismatch(slot: NodeSlot, { value, index }: Compare): StoreErrorResult | undefined {
     const tree = this.#tree
     const causes: ByteString[] = []
     if (value !== undefined && value !== '') {

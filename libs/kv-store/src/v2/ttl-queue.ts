@@ -2,20 +2,20 @@
  * A min-heap of nodes by deadline, on typed arrays. Ties are broken by createdIndex and then depth, so that every
  * member expires nodes in the same order, whether it restored a snapshot or replayed the log.
  */
-import { type Slot, type SlotTable, slotField } from './slot-table.ts'
+import { type NodeSlot, type NodeSlotTable, slotFieldOffset } from './slot-table.ts'
 
 const placesPerChunk = 65_536
 const firstPlaces = 256
 
 export class TtlQueue {
-  readonly #slots: SlotTable
+  readonly #slots: NodeSlotTable
   /** Position 0 is unused; it marks a node without a deadline. */
   readonly #nodes: Uint32Array[] = [new Uint32Array(firstPlaces)]
   readonly #deadlines: Float64Array[] = [new Float64Array(firstPlaces)]
   readonly #depths: Uint32Array[] = [new Uint32Array(firstPlaces)]
   #size = 0
 
-  constructor(slots: SlotTable) {
+  constructor(slots: NodeSlotTable) {
     this.#slots = slots
   }
 
@@ -24,19 +24,19 @@ export class TtlQueue {
   }
 
   /** The node with the earliest deadline, or 0 if the heap is empty. */
-  get first(): Slot {
+  get first(): NodeSlot {
     return this.#size === 0 ? 0 : this.#nodeAt(1)
   }
 
   /** When a node expires; undefined if it has no deadline. */
-  deadlineOf(slot: Slot): number | undefined {
-    const place = this.#slots.get(slot, slotField.ttlPosition)
+  deadlineOf(slot: NodeSlot): number | undefined {
+    const place = this.#slots.get(slot, slotFieldOffset.ttlPosition)
     return place === 0 ? undefined : this.#deadlineAt(place)
   }
 
   /** Sets a node's deadline, or removes it if undefined. Call it also after the node's createdIndex has changed. */
-  put(slot: Slot, deadlineMs: number | undefined): void {
-    let place = this.#slots.get(slot, slotField.ttlPosition)
+  put(slot: NodeSlot, deadlineMs: number | undefined): void {
+    let place = this.#slots.get(slot, slotFieldOffset.ttlPosition)
     if (deadlineMs === undefined) {
       if (place !== 0) this.#remove(slot, place)
       return
@@ -50,8 +50,8 @@ export class TtlQueue {
     this.#settle(place)
   }
 
-  #remove(slot: Slot, place: number): void {
-    this.#slots.set(slot, slotField.ttlPosition, 0)
+  #remove(slot: NodeSlot, place: number): void {
+    this.#slots.set(slot, slotFieldOffset.ttlPosition, 0)
     const last = this.#size
     this.#size--
     if (place === last) return
@@ -89,13 +89,16 @@ export class TtlQueue {
     return this.#depthAt(a) < this.#depthAt(b)
   }
 
-  #createdOf(slot: Slot): number {
-    return (this.#slots.get(slot, slotField.indexHigh) >>> 16) * 2 ** 32 + this.#slots.get(slot, slotField.createdLow)
+  #createdOf(slot: NodeSlot): number {
+    return (
+      (this.#slots.get(slot, slotFieldOffset.indexHigh) >>> 16) * 2 ** 32 +
+      this.#slots.get(slot, slotFieldOffset.createdLow)
+    )
   }
 
-  #depthOf(slot: Slot): number {
+  #depthOf(slot: NodeSlot): number {
     let depth = 0
-    for (let at = slot; at !== 0; at = this.#slots.get(at, slotField.parent)) depth++
+    for (let at = slot; at !== 0; at = this.#slots.get(at, slotFieldOffset.parent)) depth++
     return depth
   }
 
@@ -107,7 +110,7 @@ export class TtlQueue {
     this.#place(b, node, deadlineMs, depth)
   }
 
-  #place(place: number, slot: Slot, deadlineMs: number, depth: number): void {
+  #place(place: number, slot: NodeSlot, deadlineMs: number, depth: number): void {
     const nodes = this.#nodes[place >>> 16]
     const deadlines = this.#deadlines[place >>> 16]
     const depths = this.#depths[place >>> 16]
@@ -115,10 +118,10 @@ export class TtlQueue {
     depths[place & 0xffff] = depth
     nodes[place & 0xffff] = slot
     deadlines[place & 0xffff] = deadlineMs
-    this.#slots.set(slot, slotField.ttlPosition, place)
+    this.#slots.set(slot, slotFieldOffset.ttlPosition, place)
   }
 
-  #nodeAt(place: number): Slot {
+  #nodeAt(place: number): NodeSlot {
     return this.#nodes[place >>> 16]?.[place & 0xffff] ?? 0
   }
 

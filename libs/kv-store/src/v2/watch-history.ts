@@ -3,7 +3,7 @@ import type { StorePath } from './command.ts'
 import { eventSizeBytes, isDirectoryRemoval, type StoreEvent } from './event.ts'
 import { storeLimits } from './limits.ts'
 
-export type HistoryScan =
+export type HistoryLookupResult =
   | { readonly kind: 'found'; readonly event: StoreEvent }
   | { readonly kind: 'nothing' }
   | { readonly kind: 'cleared'; readonly oldestIndex: number }
@@ -51,7 +51,7 @@ export class WatchHistory {
   }
 
   /** Finds the first event at or after `fromIndex` that matches a watch of `path`. */
-  scan(path: StorePath, isRecursive: boolean, fromIndex: number): HistoryScan {
+  scan(path: StorePath, isRecursive: boolean, fromIndex: number): HistoryLookupResult {
     const oldest = this.#at(0)
     if (oldest === undefined) return { kind: 'nothing' }
     if (fromIndex < oldest.index) return { kind: 'cleared', oldestIndex: oldest.index }

@@ -23,11 +23,11 @@ export type NetworkCommand =
   | { readonly kind: 'delete-forwarding-entry'; readonly entry: ForwardingEntry }
 
 /** Which iproute2 program runs a command: `bridge` for FDB entries, otherwise `ip`. */
-export const programOf = (command: NetworkCommand): 'ip' | 'bridge' =>
+export const iprouteProgramFor = (command: NetworkCommand): 'ip' | 'bridge' =>
   command.kind === 'replace-forwarding-entry' || command.kind === 'delete-forwarding-entry' ? 'bridge' : 'ip'
 
 /** A command as a line of a batch, without the name of the program: `route replace 10.5.2.0/24 via …`. */
-export function batchLine(command: NetworkCommand): string {
+export function renderIpBatchLine(command: NetworkCommand): string {
   switch (command.kind) {
     case 'add-link':
       return words(
@@ -71,7 +71,8 @@ export function batchLine(command: NetworkCommand): string {
 }
 
 /** A command as a line that a person can paste into a shell: `ip route replace 10.5.2.0/24 via …`. */
-export const commandText = (command: NetworkCommand): string => `${programOf(command)} ${batchLine(command)}`
+export const commandText = (command: NetworkCommand): string =>
+  `${iprouteProgramFor(command)} ${renderIpBatchLine(command)}`
 
 function linkType({ vxlan, kind }: Link): string {
   if (vxlan === undefined) return `type ${kind}`
@@ -102,7 +103,7 @@ const words = (...parts: readonly (string | false | undefined)[]): string =>
   parts.filter((part) => part !== undefined && part !== false && part !== '').join(' ')
 
 /** The device that a command creates, changes or uses. */
-export function deviceOf(command: NetworkCommand): string | undefined {
+export function commandDeviceName(command: NetworkCommand): string | undefined {
   if ('link' in command) return command.link.name
   if ('address' in command) return command.address.device
   if ('route' in command) return command.route.device

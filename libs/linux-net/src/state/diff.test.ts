@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { commandText } from './command.ts'
-import { diff, planRemoval } from './diff.ts'
-import { ModelNetwork } from './model-network.ts'
+import { diff, planOwnedObjectRemoval } from './diff.ts'
+import { SimulatedNetworkStack } from './model-network.ts'
 import { emptyState, type Link, type NetworkState, type Route } from './network-state.ts'
 import type { Ownership } from './ownership.ts'
 
@@ -49,7 +49,7 @@ const own: NetworkState = {
   addresses: [{ device: 'flannel.1', address: '10.5.34.0/32' }],
 }
 const applied = (desired: NetworkState, observed: NetworkState, owner = ownership): NetworkState => {
-  const model = new ModelNetwork(observed)
+  const model = new SimulatedNetworkStack(observed)
   for (const command of diff(desired, observed, owner).commands) {
     expect([commandText(command), model.apply(command)]).toEqual([commandText(command), undefined])
   }
@@ -136,7 +136,7 @@ describe('one change', () => {
   ])('%s', (_, desired, expected) => expect(lines(desired, before)).toEqual(expected))
 
   it('a peer whose remote was changed by hand gets it back', () => {
-    const model = new ModelNetwork(before)
+    const model = new SimulatedNetworkStack(before)
     model.apply({
       kind: 'replace-forwarding-entry',
       entry: { device: 'flannel.1', mac: '02:00:00:00:00:03', remote: '9.9.9.9' },
@@ -146,7 +146,7 @@ describe('one change', () => {
     ])
   })
   it('a hijacked route is taken back', () => {
-    const model = new ModelNetwork(before)
+    const model = new SimulatedNetworkStack(before)
     model.apply({
       kind: 'replace-route',
       route: { destination: '10.5.3.0/24', gateway: '10.78.0.99', device: 'eth0', protocol: 'boot' },
@@ -198,7 +198,7 @@ describe('objects of other programs', () => {
       commands: [],
       refusals: [{ kind: 'foreign-device', link: foreign }],
     })
-    expect(planRemoval(observed, ownership).commands).toEqual([])
+    expect(planOwnedObjectRemoval(observed, ownership).commands).toEqual([])
   })
   it('the device of the original is taken over as it is, with its routes', () => {
     const original: NetworkState = merge(host, {
@@ -347,7 +347,7 @@ describe('any two states', () => {
           neighbours: state.neighbours.filter((neighbour) => neighbour.device !== 'flannel.1'),
           forwarding: state.forwarding.filter((entry) => entry.device !== 'flannel.1'),
         })
-        expect(foreign(after)).toEqual(foreign(new ModelNetwork(observed).state()))
+        expect(foreign(after)).toEqual(foreign(new SimulatedNetworkStack(observed).state()))
       }),
     )
   })
@@ -355,7 +355,7 @@ describe('any two states', () => {
     fc.assert(
       fc.property(observedState.map(possible), (observed) => {
         const after = applied(emptyState, observed)
-        expect(planRemoval(after, ownership).commands).toEqual([])
+        expect(planOwnedObjectRemoval(after, ownership).commands).toEqual([])
         const ours = after.routes.filter(({ destination, protocol, type }) => {
           return type === undefined && protocol === '156' && destination.startsWith('10.5.')
         })

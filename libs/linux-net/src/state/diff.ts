@@ -13,18 +13,21 @@ import {
   routeKey,
   type VxlanOptions,
 } from './network-state.ts'
-import { foreignDeviceReason, isConnectedRoute, isOurRoute, type Ownership } from './ownership.ts'
-import { containsPrefix, isInsideAny, type Prefix, parsePrefix, parsePrefixes } from './prefix.ts'
+import { explainUnownedDevice, isConnectedRoute, isOurRoute, type Ownership } from './ownership.ts'
+import { containsPrefix, isInsideAnyPrefix, type Prefix, parsePrefix, parsePrefixes } from './prefix.ts'
 
 /** A desired object that is not created, because it would replace one that the overlay does not own. */
-export type Refusal =
+export type OwnershipConflict =
   /** A device has the desired name, but the overlay does not own it. */
   | { readonly kind: 'foreign-device'; readonly link: Link; readonly why: string }
   /** The destination has a connected route or a blackhole-type route, which must not be replaced. */
   | { readonly kind: 'connected-route'; readonly route: Route; readonly existing: Route }
 
 /** The commands to run, in order, and the refused changes. */
-export type NetworkPlan = { readonly commands: readonly NetworkCommand[]; readonly refusals: readonly Refusal[] }
+export type NetworkPlan = {
+  readonly commands: readonly NetworkCommand[]
+  readonly refusals: readonly OwnershipConflict[]
+}
 
 /**
  * Plans the commands that turn the owned objects of `observed` into `desired`. Applying the plan and diffing again
@@ -62,7 +65,7 @@ export function diff(desired: NetworkState, observed: NetworkState, ownership: O
 }
 
 /** Plans the removal of all owned objects. */
-export const planRemoval = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
+export const planOwnedObjectRemoval = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
   diff(emptyState, observed, ownership)
 
 type Changes = { readonly upsert: readonly NetworkCommand[]; readonly remove: readonly NetworkCommand[] }
@@ -86,7 +89,7 @@ type Scope = Omit<LinkChanges, 'commands' | 'refusals'> & {
 
 function diffLinks(desired: NetworkState, observed: NetworkState, ownership: Ownership): LinkChanges {
   const commands: NetworkCommand[] = []
-  const refusals: Refusal[] = []
+  const refusals: OwnershipConflict[] = []
   const [kept, vanishing] = [new Set<string>(), new Set<string>()]
   const usable = new Set(observed.links.map(({ name }) => name))
   const present = new Map(observed.links.map((link) => [link.name, link]))
@@ -101,7 +104,7 @@ function diffLinks(desired: NetworkState, observed: NetworkState, ownership: Own
       if (target !== undefined && owned.kind === 'vxlan') add(target)
       continue
     }
-    const why = foreignDeviceReason(link, owned, observed, ownership)
+    const why = explainUnownedDevice(link, owned, observed, ownership)
     if (why !== undefined) {
       usable.delete(link.name)
       if (target !== undefined) refusals.push({ kind: 'foreign-device', link, why })
@@ -155,7 +158,7 @@ function diffAddresses({ desired, observed, ownership, kept, ours }: Scope): Cha
     remove: observed.addresses
       .filter(
         (address) =>
-          kept.has(address.device) && !wanted.has(addressKey(address)) && isInsideAny(networks, address.address),
+          kept.has(address.device) && !wanted.has(addressKey(address)) && isInsideAnyPrefix(networks, address.address),
       )
       .map((address) => ({ kind: 'delete-address', address })),
   }
@@ -220,7 +223,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const connected = connectedInside(there, networks, kept)
   const upsert: NetworkCommand[] = []
   const remove: NetworkCommand[] = []
-  const refusals: Refusal[] = []
+  const refusals: OwnershipConflict[] = []
   /** For each route key, the observed route that stays or is replaced. */
   const settled = new Map<string, Route | undefined>()
   const deleted = new Set<Route>()

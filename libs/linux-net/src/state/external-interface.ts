@@ -3,7 +3,7 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RouteLookup } from './kernel.ts'
 import type { Link, NetworkState } from './network-state.ts'
-import { cidrContains, isAddress, isInsideAny, parsePrefixes } from './prefix.ts'
+import { cidrContains, isAddress, isInsideAnyPrefix, parsePrefixes } from './prefix.ts'
 
 /** The operator's interface options. Without any, the interface of the default route is used. */
 export type InterfaceOptions = {
@@ -30,7 +30,7 @@ export type ExternalInterface = {
 }
 
 /** Why no interface was found: one line for each attempt, in the original flannel's wording. */
-export type NoInterface = { readonly message: string; readonly tries: readonly string[] }
+export type InterfaceNotFound = { readonly message: string; readonly tries: readonly string[] }
 
 /**
  * Chooses the external interface.
@@ -40,7 +40,7 @@ export function chooseExternalInterface(
   options: InterfaceOptions,
   state: NetworkState,
   lookups: ReadonlyMap<string, RouteLookup | undefined> = new Map(),
-): Result<ExternalInterface, NoInterface> {
+): Result<ExternalInterface, InterfaceNotFound> {
   const { interfaces = [], patterns = [], canReach = [], family = 'ipv4' } = options
   const tries: (readonly [string, () => Choice])[] = [
     ...interfaces.map((text) => [text, () => byNameOrAddress(state, text)] as const),
@@ -139,7 +139,7 @@ function addressOf({ addresses }: NetworkState, { name }: Link, version: 4 | 6):
     .map(({ address }) => address.slice(0, address.indexOf('/')))
   const linkLocal = version === 4 ? '169.254.0.0/16' : 'fe80::/10'
   return (
-    ours.find((address) => !isInsideAny(notUnicast, address)) ??
+    ours.find((address) => !isInsideAnyPrefix(notUnicast, address)) ??
     ours.find((address) => cidrContains(linkLocal, address))
   )
 }

@@ -1,12 +1,24 @@
 import { describe, expect, it } from 'vitest'
-import { filterLines, filterNames, filterPlan, iptablesLinesOf, type OverlayFilter, usesIptables } from './filter.ts'
+import {
+  desiredFirewallRules,
+  extractOwnIptablesRules,
+  firewallTableAndChainNames,
+  type OverlayFirewallConfig,
+  planFirewallChanges,
+  usesIptables,
+} from './filter.ts'
 
-const overlay: OverlayFilter = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
-const nothing: OverlayFilter = { ...overlay, masquerade: false, forward: false }
+const overlay: OverlayFirewallConfig = {
+  network: '10.5.0.0/16',
+  subnet: '10.5.34.0/24',
+  masquerade: true,
+  forward: true,
+}
+const nothing: OverlayFirewallConfig = { ...overlay, masquerade: false, forward: false }
 
 describe('nft', () => {
   it('the table is replaced as a whole', () => {
-    expect(filterPlan({ ...overlay, forward: false }, { mode: 'nft', lines: [] }).script).toBe(
+    expect(planFirewallChanges({ ...overlay, forward: false }, { mode: 'nft', lines: [] }).script).toBe(
       [
         'table ip cluster-overlay-10.5.0.0-16 { }',
         'delete table ip cluster-overlay-10.5.0.0-16',
@@ -24,15 +36,15 @@ describe('nft', () => {
     )
   })
   it('a filter that does nothing is no table', () => {
-    const there = filterLines(overlay, 'nft')
-    expect(filterPlan(nothing, { mode: 'nft', lines: there }).script).toBe(
+    const there = desiredFirewallRules(overlay, 'nft')
+    expect(planFirewallChanges(nothing, { mode: 'nft', lines: there }).script).toBe(
       'table ip cluster-overlay-10.5.0.0-16 { }\ndelete table ip cluster-overlay-10.5.0.0-16\n',
     )
-    expect(filterPlan(nothing, { mode: 'nft', lines: [] })).toEqual({ differences: [], script: '' })
+    expect(planFirewallChanges(nothing, { mode: 'nft', lines: [] })).toEqual({ differences: [], script: '' })
   })
   it('the same rules in another order are a difference', () => {
-    const there = filterLines(overlay, 'nft').toReversed()
-    expect(filterPlan(overlay, { mode: 'nft', lines: there }).differences).not.toEqual([])
+    const there = desiredFirewallRules(overlay, 'nft').toReversed()
+    expect(planFirewallChanges(overlay, { mode: 'nft', lines: there }).differences).not.toEqual([])
   })
 })
 
@@ -59,26 +71,26 @@ COMMIT
 -A CLU-NAT-10.5.0.0-16 ! -s 10.5.0.0/16 -d 10.5.0.0/16 -j MASQUERADE
 COMMIT
 `
-  const observe = (text: string) => ({ mode: 'iptables', lines: iptablesLinesOf(text, '10.5.0.0/16') }) as const
+  const observe = (text: string) => ({ mode: 'iptables', lines: extractOwnIptablesRules(text, '10.5.0.0/16') }) as const
 
   it('our rules are found among those of others', () => {
-    expect(filterPlan(overlay, observe(saved))).toEqual({ differences: [], script: '' })
+    expect(planFirewallChanges(overlay, observe(saved))).toEqual({ differences: [], script: '' })
   })
   it('a jump that is there stays where it is, a second one goes, a lost one comes back', () => {
     const twice = saved.replace('-A FORWARD -j DOCKER-USER', '-A FORWARD -j CLU-FWD-10.5.0.0-16')
-    expect(filterPlan(overlay, observe(twice))).toMatchObject({
+    expect(planFirewallChanges(overlay, observe(twice))).toMatchObject({
       differences: ['- filter -A FORWARD -j CLU-FWD-10.5.0.0-16'],
       script: expect.stringContaining(
         '-D FORWARD -j CLU-FWD-10.5.0.0-16\n-D FORWARD -j CLU-FWD-10.5.0.0-16\n-A FORWARD -j CLU-FWD-10.5.0.0-16\n',
       ),
     })
     const lost = saved.replace('-A POSTROUTING -j CLU-NAT-10.5.0.0-16\n', '')
-    const { script } = filterPlan(overlay, observe(lost))
+    const { script } = planFirewallChanges(overlay, observe(lost))
     expect(script).toContain('-I POSTROUTING 1 -j CLU-NAT-10.5.0.0-16\n')
     expect(script).not.toContain('-A FORWARD')
   })
   it('all of it goes, jumps first', () => {
-    expect(filterPlan(nothing, observe(saved)).script.split('\n')).toEqual([
+    expect(planFirewallChanges(nothing, observe(saved)).script.split('\n')).toEqual([
       '*nat',
       ':CLU-NAT-10.5.0.0-16 - [0:0]',
       '-D POSTROUTING -j CLU-NAT-10.5.0.0-16',
@@ -91,7 +103,7 @@ COMMIT
       'COMMIT',
       '',
     ])
-    expect(filterPlan(nothing, observe('*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n')).script).toBe('')
+    expect(planFirewallChanges(nothing, observe('*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n')).script).toBe('')
   })
   it.each([
     ['', false],
@@ -103,12 +115,12 @@ COMMIT
 })
 
 it.each(['10.5.0.0/16', '255.255.255.255/32', 'fd00:1234:5678::/48'])('names for %s fit iptables', (network) => {
-  const { masqueradeChain, forwardChain, table } = filterNames(network)
+  const { masqueradeChain, forwardChain, table } = firewallTableAndChainNames(network)
   expect([masqueradeChain.length <= 28, forwardChain.length <= 28]).toEqual([true, true])
   expect(table).toMatch(/^[a-zA-Z][a-zA-Z0-9/\\_.-]*$/)
 })
 it('rules of IPv6 are those of its family', () => {
-  const lines = filterLines({ ...overlay, network: 'fd00::/48', subnet: 'fd00:0:0:1::/64' }, 'nft')
+  const lines = desiredFirewallRules({ ...overlay, network: 'fd00::/48', subnet: 'fd00:0:0:1::/64' }, 'nft')
   expect(lines[0]).toMatch(/^table ip6 /)
   expect(lines).toContain('ip6 saddr fd00::/48 ip6 daddr != ff00::/8 masquerade')
 })

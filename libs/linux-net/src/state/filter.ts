@@ -5,10 +5,10 @@
  */
 
 /** Which packet filter holds the rules: nft, or iptables where the host already uses that. */
-export type FilterMode = 'nft' | 'iptables'
+export type FirewallBackend = 'nft' | 'iptables'
 
 /** The desired rules of one network. With both options off, all of its rules are removed. */
-export type OverlayFilter = {
+export type OverlayFirewallConfig = {
   /** The whole overlay: `10.5.0.0/16`. */
   readonly network: string
   /** This machine's subnet of the overlay network: `10.5.34.0/24`. */
@@ -22,8 +22,8 @@ export type OverlayFilter = {
 }
 
 /** The current rules of one network, as `nft` or `iptables-save` prints them. */
-export type ObservedFilter = {
-  readonly mode: FilterMode
+export type ObservedFirewallRules = {
+  readonly mode: FirewallBackend
   /**
    * For nft, the lines of our table. For iptables, the rules of our chains and the jumps to them, each prefixed with
    * its table.
@@ -32,7 +32,7 @@ export type ObservedFilter = {
 }
 
 /** The missing (`+`) and surplus (`-`) rules, and the script that corrects them. */
-export type FilterPlan = {
+export type FirewallPlan = {
   /** Empty if the rules are correct; the script is then empty, too. */
   readonly differences: readonly string[]
   /** For `nft -f -`, or for `iptables-restore --noflush`: one transaction per table. */
@@ -43,7 +43,7 @@ export type FilterPlan = {
  * The names of our nftables table and iptables chains: `cluster-overlay-10.5.0.0-16`, `CLU-NAT-10.5.0.0-16`. iptables
  * chain names have at most 28 characters, so an IPv6 network appears as a hash.
  */
-export function filterNames(network: string) {
+export function firewallTableAndChainNames(network: string) {
   const v6 = network.includes(':')
   const name = v6 ? `v6-${hashText(network)}` : network.replace('/', '-')
   return {
@@ -55,12 +55,12 @@ export function filterNames(network: string) {
 }
 
 /** The firewall rules that a network should have, as lines in the format of {@link ObservedFirewallRules}. */
-export const filterLines = (filter: OverlayFilter, mode: FilterMode): readonly string[] =>
+export const desiredFirewallRules = (filter: OverlayFirewallConfig, mode: FirewallBackend): readonly string[] =>
   mode === 'nft' ? nftLines(filter) : iptablesLines(filter)
 
 /** Plans the changes that make a network's observed rules match `filter`. */
-export function filterPlan(filter: OverlayFilter, observed: ObservedFilter): FilterPlan {
-  const lines = filterLines(filter, observed.mode)
+export function planFirewallChanges(filter: OverlayFirewallConfig, observed: ObservedFirewallRules): FirewallPlan {
+  const lines = desiredFirewallRules(filter, observed.mode)
   const differences = lineDifferences(lines, observed.lines)
   if (differences.length === 0) return { differences, script: '' }
   const script = observed.mode === 'nft' ? nftScript(filter, lines) : iptablesScript(filter, observed)
@@ -68,8 +68,8 @@ export function filterPlan(filter: OverlayFilter, observed: ObservedFilter): Fil
 }
 
 /** The rules of our chains and the jumps to them, from what `iptables-save` prints. */
-export function iptablesLinesOf(saved: string, network: string): readonly string[] {
-  const { masqueradeChain, forwardChain } = filterNames(network)
+export function extractOwnIptablesRules(saved: string, network: string): readonly string[] {
+  const { masqueradeChain, forwardChain } = firewallTableAndChainNames(network)
   const lines: string[] = []
   let table = ''
   for (const line of saved.split('\n')) {
@@ -86,8 +86,8 @@ export function iptablesLinesOf(saved: string, network: string): readonly string
 export const usesIptables = (saved: string): boolean =>
   saved.split('\n').some((line) => line.startsWith('-A ') || /^:\S+ (-|DROP|REJECT) /.test(line))
 
-function nftLines({ network, subnet, masquerade, forward }: OverlayFilter): readonly string[] {
-  const { family, table } = filterNames(network)
+function nftLines({ network, subnet, masquerade, forward }: OverlayFirewallConfig): readonly string[] {
+  const { family, table } = firewallTableAndChainNames(network)
   if (!masquerade && !forward) return []
   const [source, target] = [`${family} saddr`, `${family} daddr`]
   const masqueradeChain = [
@@ -110,8 +110,8 @@ function nftLines({ network, subnet, masquerade, forward }: OverlayFilter): read
 }
 
 /** nft cannot replace a table, so one transaction creates it if needed, deletes it, and creates it again. */
-function nftScript({ network }: OverlayFilter, lines: readonly string[]): string {
-  const { family, table } = filterNames(network)
+function nftScript({ network }: OverlayFirewallConfig, lines: readonly string[]): string {
+  const { family, table } = firewallTableAndChainNames(network)
   return [`table ${family} ${table} { }`, `delete table ${family} ${table}`, ...lines, ''].join('\n')
 }
 
@@ -119,8 +119,8 @@ function nftScript({ network }: OverlayFilter, lines: readonly string[]): string
  * These rules use ACCEPT where the original flannel uses RETURN. It ends the nat table for the packet, as RETURN does
  * in POSTROUTING; in a custom chain, RETURN would continue with other rules.
  */
-function iptablesLines({ network, subnet, masquerade, forward }: OverlayFilter): readonly string[] {
-  const { family, masqueradeChain, forwardChain } = filterNames(network)
+function iptablesLines({ network, subnet, masquerade, forward }: OverlayFirewallConfig): readonly string[] {
+  const { family, masqueradeChain, forwardChain } = firewallTableAndChainNames(network)
   const nat = [
     `nat -N ${masqueradeChain}`,
     `nat -A POSTROUTING -j ${masqueradeChain}`,
@@ -142,8 +142,8 @@ function iptablesLines({ network, subnet, masquerade, forward }: OverlayFilter):
  * The masquerade jump is inserted first, ahead of Docker's. The forward jump is appended, so that an administrator's
  * rules still apply and only the policy (DROP with Docker) is overridden. An existing jump is not moved.
  */
-function iptablesScript(filter: OverlayFilter, { lines: observed }: ObservedFilter): string {
-  const { masqueradeChain, forwardChain } = filterNames(filter.network)
+function iptablesScript(filter: OverlayFirewallConfig, { lines: observed }: ObservedFirewallRules): string {
+  const { masqueradeChain, forwardChain } = firewallTableAndChainNames(filter.network)
   const wanted = iptablesLines(filter)
   const section = (table: string, chain: string, jump: string): readonly string[] => {
     const rules = wanted.filter((line) => line.startsWith(`${table} -A ${chain} `))

@@ -4,9 +4,14 @@
  * @packageDocumentation
  */
 export { commandText, type NetworkCommand } from './command.ts'
-export { diff, type NetworkPlan, planRemoval, type Refusal } from './diff.ts'
-export { type FilterPlan, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
-export type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops, RouteLookup } from './kernel.ts'
+export { diff, type NetworkPlan, type OwnershipConflict, planOwnedObjectRemoval } from './diff.ts'
+export {
+  type FirewallPlan,
+  type ObservedFirewallRules,
+  type OverlayFirewallConfig,
+  planFirewallChanges,
+} from './filter.ts'
+export type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops, RouteLookup } from './kernel.ts'
 export { createModelKernel, type ModelKernel, type ModelKernelOptions } from './model-kernel.ts'
 export {
   type Address,

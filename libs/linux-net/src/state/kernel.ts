@@ -3,12 +3,12 @@
  * is the real implementation and `createModelKernel` the fake.
  */
 import type { NetworkCommand } from './command.ts'
-import type { FilterMode, ObservedFilter, OverlayFilter } from './filter.ts'
+import type { FirewallBackend, ObservedFirewallRules, OverlayFirewallConfig } from './filter.ts'
 import type { NetworkState } from './network-state.ts'
 import type { Ownership } from './ownership.ts'
 
 /** Why a command had no effect. */
-export type FailureReason =
+export type CommandFailureReason =
   /** The process may not change the network. */
   | 'no-permission'
   /** The kernel lacks the device type: its module is not there. */
@@ -24,9 +24,9 @@ export type FailureReason =
   | 'other'
 
 /** One command that had no effect. */
-export type Failure = {
+export type CommandFailure = {
   readonly command: NetworkCommand
-  readonly reason: FailureReason
+  readonly reason: CommandFailureReason
   /** The error message of the kernel or the program. */
   readonly text: string
   /** A remedy, if one is known. */
@@ -59,16 +59,16 @@ export type KernelChange = {
 /**
  * The part of the `Kernel` interface that manages firewall rules (nftables or iptables). All methods are idempotent.
  */
-export interface KernelFilter {
+export interface KernelPacketFilter {
   /** Which packet filter the rules go into; decided once, at the first use. */
-  mode(signal?: AbortSignal): Promise<FilterMode>
+  mode(signal?: AbortSignal): Promise<FirewallBackend>
   /** Reads the current rules of one network. */
-  observe(network: string, signal?: AbortSignal): Promise<ObservedFilter>
+  observe(network: string, signal?: AbortSignal): Promise<ObservedFirewallRules>
   /**
    * Corrects the rules of one network in one transaction.
    * @returns the missing and surplus lines; empty if the rules were already correct
    */
-  sync(filter: OverlayFilter, signal?: AbortSignal): Promise<readonly string[]>
+  sync(filter: OverlayFirewallConfig, signal?: AbortSignal): Promise<readonly string[]>
   /** Removes all rules of one network, from both nftables and iptables. */
   remove(network: string, signal?: AbortSignal): Promise<void>
 }
@@ -90,12 +90,12 @@ export interface Kernel extends AsyncDisposable {
    */
   known(): NetworkState | undefined
   /** Applies the commands in their order; one that fails does not stop the others. */
-  apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly Failure[]>
+  apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly CommandFailure[]>
   /** Yields outside changes, coalesced, until the signal aborts. Missed events are reported as `unknown`. */
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
   /** Deletes all devices, addresses, routes, neighbours, FDB entries and firewall rules that `ownership` selects. */
-  removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly Failure[]>
-  readonly filter: KernelFilter
+  removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly CommandFailure[]>
+  readonly filter: KernelPacketFilter
 }

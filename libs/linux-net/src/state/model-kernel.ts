@@ -1,19 +1,25 @@
 /** The fake {@link Kernel}: an in-memory model of a machine's network, for tests of code that uses that interface. */
-import { batchLine, type NetworkCommand } from './command.ts'
-import { planRemoval } from './diff.ts'
-import { type FilterMode, filterLines, filterPlan, type ObservedFilter, type OverlayFilter } from './filter.ts'
-import type { Failure, Kernel, KernelChange, KernelFilter, PacketDrops } from './kernel.ts'
-import { ModelNetwork } from './model-network.ts'
+import { type NetworkCommand, renderIpBatchLine } from './command.ts'
+import { planOwnedObjectRemoval } from './diff.ts'
+import {
+  desiredFirewallRules,
+  type FirewallBackend,
+  type ObservedFirewallRules,
+  type OverlayFirewallConfig,
+  planFirewallChanges,
+} from './filter.ts'
+import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './kernel.ts'
+import { SimulatedNetworkStack } from './model-network.ts'
 import { emptyState, type NetworkState } from './network-state.ts'
 import type { Ownership } from './ownership.ts'
-import { PendingChange } from './pending-change.ts'
+import { KernelChangeCoalescer } from './pending-change.ts'
 
 /** The fake kernel, with extra methods for tests. */
 export interface ModelKernel extends Kernel {
   /** The whole current state. */
   state(): NetworkState
   /** The firewall settings currently applied, by overlay network CIDR. */
-  filters(): ReadonlyMap<string, OverlayFilter>
+  filters(): ReadonlyMap<string, OverlayFirewallConfig>
   /** Simulates an outside change, which `changes` reports. */
   disturb(...commands: readonly NetworkCommand[]): void
   /** Simulates an outside removal of a network's rules. */
@@ -25,9 +31,9 @@ export interface ModelKernel extends Kernel {
 /** The initial state of the fake kernel, and the faults to inject. */
 export type ModelKernelOptions = {
   readonly initial?: NetworkState
-  readonly filterMode?: FilterMode
+  readonly filterMode?: FirewallBackend
   /** Called before each command; return a failure to make it fail. */
-  readonly fail?: (command: NetworkCommand) => Omit<Failure, 'command'> | undefined
+  readonly fail?: (command: NetworkCommand) => Omit<CommandFailure, 'command'> | undefined
   /** The result of `watchDrops`; default none. */
   readonly drops?: PacketDrops
   /** Called before each `observe`; return an error to make it reject. */
@@ -36,15 +42,15 @@ export type ModelKernelOptions = {
 
 /** Creates an in-memory kernel that behaves like the real one. New devices get the MAC `02:00:00:00:00:NN`. */
 export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel {
-  const network = new ModelNetwork(options.initial ?? emptyState)
-  const filters = new Map<string, OverlayFilter>()
+  const network = new SimulatedNetworkStack(options.initial ?? emptyState)
+  const filters = new Map<string, OverlayFirewallConfig>()
   const mode = options.filterMode ?? 'nft'
   const applied: string[] = []
-  const pending = new Set<PendingChange>()
+  const pending = new Set<KernelChangeCoalescer>()
   let looked = false
   let devices = 0
 
-  const perform = (command: NetworkCommand): Omit<Failure, 'command'> | undefined => {
+  const perform = (command: NetworkCommand): Omit<CommandFailure, 'command'> | undefined => {
     if (command.kind !== 'add-link' || command.link.mac !== undefined) return network.apply(command)
     devices += 1
     const mac = `02:00:00:00:00:${devices.toString(16).padStart(2, '0')}`
@@ -55,23 +61,23 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
     for (const one of pending) one.add(change)
   }
 
-  const filter: KernelFilter = {
+  const filter: KernelPacketFilter = {
     mode: async () => mode,
-    observe: async (name): Promise<ObservedFilter> => {
+    observe: async (name): Promise<ObservedFirewallRules> => {
       const wanted = filters.get(name)
-      return { mode, lines: wanted === undefined ? [] : filterLines(wanted, mode) }
+      return { mode, lines: wanted === undefined ? [] : desiredFirewallRules(wanted, mode) }
     },
     sync: async (wanted) => {
-      const { differences } = filterPlan(wanted, await filter.observe(wanted.network))
+      const { differences } = planFirewallChanges(wanted, await filter.observe(wanted.network))
       filters.set(wanted.network, wanted)
       return differences
     },
     remove: async (name) => void filters.delete(name),
   }
 
-  const apply = async (commands: readonly NetworkCommand[]): Promise<readonly Failure[]> =>
+  const apply = async (commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> =>
     commands.flatMap((command) => {
-      applied.push(batchLine(command))
+      applied.push(renderIpBatchLine(command))
       const failure = options.fail?.(command) ?? perform(command)
       if (failure !== undefined) looked = false
       return failure === undefined ? [] : [{ command, ...failure }]
@@ -86,7 +92,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
     disturb: (...commands) => {
       for (const command of commands) {
         perform(command)
-        tell({ kind: changeKind(command), text: batchLine(command) })
+        tell({ kind: changeKind(command), text: renderIpBatchLine(command) })
       }
     },
     dropFilter: (name) => void filters.delete(name),
@@ -98,7 +104,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
     },
     known: () => (looked ? network.state() : undefined),
     async *changes(signal) {
-      const mine = new PendingChange()
+      const mine = new KernelChangeCoalescer()
       pending.add(mine)
       try {
         yield* mine.until(signal)
@@ -109,7 +115,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
     watchDrops: async () => options.drops ?? { wrongChecksum: 0, reversePath: 0 },
     removeAll: async (ownership: Ownership) => {
       for (const name of ownership.networks) filters.delete(name)
-      return apply(planRemoval(network.state(), ownership).commands)
+      return apply(planOwnedObjectRemoval(network.state(), ownership).commands)
     },
     [Symbol.asyncDispose]: async () => undefined,
   }

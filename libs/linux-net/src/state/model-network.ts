@@ -3,7 +3,7 @@
  */
 
 import type { NetworkCommand } from './command.ts'
-import type { FailureReason } from './kernel.ts'
+import type { CommandFailureReason } from './kernel.ts'
 import {
   type Address,
   addressKey,
@@ -18,10 +18,10 @@ import { isConnectedRoute } from './ownership.ts'
 import { containsPrefix, type Prefix, parsePrefix } from './prefix.ts'
 
 /** Why the model rejects a command, with the error text that the kernel would give. */
-export type ModelRefusal = { readonly reason: FailureReason; readonly text: string }
+export type SimulatedKernelError = { readonly reason: CommandFailureReason; readonly text: string }
 
 /** An in-memory model of a machine's links, addresses, routes and neighbours, updated by each command. */
-export class ModelNetwork {
+export class SimulatedNetworkStack {
   readonly #links = new Map<string, Link>()
   readonly #addresses = new Map<string, Address>()
   /** The routes by destination and metric. Routes with the same key are in the kernel's order. */
@@ -75,7 +75,7 @@ export class ModelNetwork {
   }
 
   /** Applies a command as the kernel would. Returns the kernel's error, or `undefined` on success or a no-op. */
-  apply(command: NetworkCommand): ModelRefusal | undefined {
+  apply(command: NetworkCommand): SimulatedKernelError | undefined {
     this.#state = undefined
     switch (command.kind) {
       case 'add-link':
@@ -141,7 +141,7 @@ export class ModelNetwork {
   }
 
   /** Adds a device, which starts down. */
-  #addLink(link: Link): ModelRefusal | undefined {
+  #addLink(link: Link): SimulatedKernelError | undefined {
     const { name, vxlan } = link
     if (this.#links.has(name)) return { reason: 'exists', text: 'RTNETLINK answers: File exists' }
     if (vxlan?.underlay !== undefined && !this.#links.has(vxlan.underlay)) return noDevice(vxlan.underlay)
@@ -161,7 +161,7 @@ export class ModelNetwork {
     for (const { name, vxlan } of [...this.#links.values()]) if (vxlan?.underlay === device) this.#deleteLink(name)
   }
 
-  #setLink(command: NetworkCommand & { readonly kind: 'set-link' }): ModelRefusal | undefined {
+  #setLink(command: NetworkCommand & { readonly kind: 'set-link' }): SimulatedKernelError | undefined {
     return this.#on(command.device, (link) => {
       const { mtu = link.mtu, mac = link.mac, alias = link.alias, up = link.up } = command
       if (link.up && !up) this.#forgetRoutes(link.name)
@@ -169,7 +169,7 @@ export class ModelNetwork {
     })
   }
 
-  #on(device: string, change: (link: Link) => unknown): ModelRefusal | undefined {
+  #on(device: string, change: (link: Link) => unknown): SimulatedKernelError | undefined {
     const link = this.#links.get(device)
     if (link === undefined) return noDevice(device)
     change(link)
@@ -204,7 +204,10 @@ export class ModelNetwork {
 const neighbourKey = ({ device, ip }: Neighbour): string => `${device} ${ip}`
 const entryKey = ({ device, mac }: ForwardingEntry): string => `${device} ${mac}`
 
-const noDevice = (device: string): ModelRefusal => ({ reason: 'no-device', text: `Cannot find device "${device}"` })
+const noDevice = (device: string): SimulatedKernelError => ({
+  reason: 'no-device',
+  text: `Cannot find device "${device}"`,
+})
 
 /** Whether a route matches a delete command, which may omit fields. */
 const sameTarget = (a: Route, b: Route): boolean =>

@@ -1,7 +1,7 @@
 /** Defines which kernel objects the overlay owns. It never changes any other. */
 
 import type { Link, NetworkState, Route } from './network-state.ts'
-import { cidrContains, isInsideAny, type Prefix, parsePrefixes } from './prefix.ts'
+import { cidrContains, isInsideAnyPrefix, type Prefix, parsePrefixes } from './prefix.ts'
 
 /** An owned device. A `vxlan` device is created and deleted here; a `tun` device is only configured. */
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
@@ -41,7 +41,7 @@ export type Ownership = {
 export const routeProtocol = '156'
 
 /** Explains why a device that has one of our device names belongs to another program; `undefined` if it is ours. */
-export function foreignDeviceReason(
+export function explainUnownedDevice(
   link: Link,
   owned: OwnedDevice,
   { addresses }: NetworkState,
@@ -86,7 +86,7 @@ export function isOurRoute(
   if (onOurs && route.protocol === ours) return true
   const adopted = isPlainWay(route, underlay) && adoptedProtocols.includes(route.protocol ?? 'boot')
   if (!onOurs && route.protocol !== ours && !adopted) return false
-  return isInsideAny(networks, route.destination)
+  return isInsideAnyPrefix(networks, route.destination)
 }
 
 /**

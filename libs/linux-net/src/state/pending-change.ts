@@ -5,7 +5,7 @@ import type { KernelChange } from './kernel.ts'
  * Holds at most one undelivered kernel change notification. Two merge into one, of kind `unknown` if their kinds
  * differ.
  */
-export class PendingChange {
+export class KernelChangeCoalescer {
   #waiting: KernelChange | undefined
   #wake: () => void = () => undefined
 

@@ -19,7 +19,7 @@ export const parsePrefixes = (texts: readonly string[]): readonly Prefix[] =>
   texts.flatMap((text) => parsePrefix(text) ?? [])
 
 /** Whether a prefix or address lies inside one of the networks; false if it is invalid. */
-export function isInsideAny(networks: readonly Prefix[], text: string): boolean {
+export function isInsideAnyPrefix(networks: readonly Prefix[], text: string): boolean {
   const prefix = parsePrefix(text)
   return prefix !== undefined && networks.some((network) => containsPrefix(network, prefix))
 }
@@ -32,7 +32,7 @@ export function containsPrefix(outer: Prefix, inner: Prefix): boolean {
 }
 
 /** {@link containsPrefix} for strings; false if either is invalid. */
-export const cidrContains = (outer: string, inner: string): boolean => isInsideAny(parsePrefixes([outer]), inner)
+export const cidrContains = (outer: string, inner: string): boolean => isInsideAnyPrefix(parsePrefixes([outer]), inner)
 
 /** Whether a text is one address, of either family. */
 export const isAddress = (text: string): boolean => !text.includes('/') && parsePrefix(text) !== undefined

@@ -1,7 +1,7 @@
 /** A bump allocator for packet buffers and the kernel structures that point into them. Nothing is ever freed. */
 import { iovecBytes, pollfdBytes } from './syscalls.ts'
 
-export class Arena {
+export class SyscallBufferArena {
   readonly view: DataView
   /** The address of the first byte. */
   readonly base: number
@@ -48,4 +48,4 @@ export class Arena {
 }
 
 /** The offset of an entry in an array of `struct iovec`. */
-export const iovecAt = (start: number, index: number): number => start + index * iovecBytes
+export const iovecOffset = (start: number, index: number): number => start + index * iovecBytes

@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { countedBytes, layOut, makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
-import { GroBundle } from './bundle.ts'
-import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
-import { gsoSizeOf, gsoTypeOf, isChecksumPartial, vnetHeaderBytes } from './offload.ts'
-import { bundleHeaderBytes, completeChecksum, isTransportChecksumRight, writeSegmentHeader } from './segment.ts'
+import { GroCoalescer } from './bundle.ts'
+import { finishChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import { isChecksumPartial, readGsoSize, readGsoType, vnetHeaderBytes } from './offload.ts'
+import { completeChecksum, ipAndTransportHeaderBytes, isTransportChecksumValid, writeSegmentHeader } from './segment.ts'
 
 /** What a bundle cut into packets gives, each as bytes of its own. */
 function cut(view: DataView, at: number, segmentBytes: number): Uint8Array[] {
-  const headerBytes = bundleHeaderBytes(view, at)
+  const headerBytes = ipAndTransportHeaderBytes(view, at)
   const payloadBytes = view.getUint16(at + 2) - headerBytes
   const packets: Uint8Array[] = []
   for (let payloadAt = 0; payloadAt < payloadBytes; payloadAt += segmentBytes) {
@@ -24,7 +24,7 @@ function cut(view: DataView, at: number, segmentBytes: number): Uint8Array[] {
 /** Packets through a bundle: those it took as the one packet that the kernel would get, and how many it took. */
 function join(packets: readonly Uint8Array[]): { taken: number; bundle: Uint8Array } {
   const { view, places } = layOut(packets)
-  const bundle = new GroBundle(view, true)
+  const bundle = new GroCoalescer(view, true)
   const [first = 0, ...rest] = places
   bundle.begin(first)
   for (const place of rest) if (!bundle.append(place)) break
@@ -64,7 +64,7 @@ describe('a bundle', () => {
         const { taken, bundle } = join(packets)
         const view = viewOf(bundle)
         expect(taken).toBe(packets.length)
-        const again = cut(view, vnetHeaderBytes, gsoSizeOf(view, 0))
+        const again = cut(view, vnetHeaderBytes, readGsoSize(view, 0))
         expect(again.map(({ length }) => length)).toEqual(packets.map(({ length }) => length))
         expect(Buffer.concat(again).equals(Buffer.concat(packets))).toBe(true)
       }),
@@ -73,7 +73,7 @@ describe('a bundle', () => {
   })
   it('has the header that the kernel asks for, its checksum open', () => {
     const view = viewOf(join(flow(3, 100, 40, { protocol: 'udp' })).bundle)
-    expect([isChecksumPartial(view, 0), gsoTypeOf(view, 0), gsoSizeOf(view, 0)]).toEqual([true, 5, 100])
+    expect([isChecksumPartial(view, 0), readGsoType(view, 0), readGsoSize(view, 0)]).toEqual([true, 5, 100])
     expect([view.getUint16(2, true), view.getUint16(6, true), view.getUint16(8, true)]).toEqual([28, 20, 6])
     expect(view.getUint16(vnetHeaderBytes + 2)).toBe(28 + 240)
     expect(foldSum(sumWords(view, vnetHeaderBytes, vnetHeaderBytes + 20))).toBe(0xffff)
@@ -123,7 +123,7 @@ describe('writeSegmentHeader', () => {
     const whole = makePacket({ flags: 0x10 + 0x80 + 0x40 + 0x08 + 0x01, payload: countedBytes(250) })
     const packets = cut(viewOf(whole), 0, 100)
     expect(packets.map((packet) => packet[33])).toEqual([0xd0, 0x50, 0x59])
-    expect(packets.map((packet) => isTransportChecksumRight(viewOf(packet), 0))).toEqual([true, true, true])
+    expect(packets.map((packet) => isTransportChecksumValid(viewOf(packet), 0))).toEqual([true, true, true])
     expect(packets.map((packet) => foldSum(sumWords(viewOf(packet), 0, 20)))).toEqual([0xffff, 0xffff, 0xffff])
   })
 })
@@ -146,7 +146,7 @@ describe('completeChecksum', () => {
     const packet = makePacket({ protocol: 'udp', payload: Uint8Array.of(0, 0) })
     const view = viewOf(packet)
     view.setUint16(26, 0)
-    view.setUint16(28, checksumOf(pseudoHeaderSum(view, 0, 17, 10) + sumWords(view, 20, 30)))
+    view.setUint16(28, finishChecksum(pseudoHeaderSum(view, 0, 17, 10) + sumWords(view, 20, 30)))
     view.setUint16(26, foldSum(pseudoHeaderSum(view, 0, 17, 10)))
     completeChecksum(view, 0, 20, 6)
     expect(view.getUint16(26)).toBe(0xffff)

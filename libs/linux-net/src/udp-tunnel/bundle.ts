@@ -3,20 +3,27 @@
  * which the kernel handles as one packet. Packets are merged only if `segment.ts` would split the bundle into exactly
  * the same ones.
  */
-import { checksumOf, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
-import { fragmentOf, headerBytesOf, protocolOf, protocolTcp, protocolUdp, totalBytesOf } from './ip-packet.ts'
+import { finishChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import {
+  protocolTcp,
+  protocolUdp,
+  readIpFragmentField,
+  readIpHeaderLength,
+  readIpProtocol,
+  readIpTotalLength,
+} from './ip-packet.ts'
 import { gsoType, writeGsoHeader } from './offload.ts'
-import { bundleHeaderBytes, isTransportChecksumRight } from './segment.ts'
+import { ipAndTransportHeaderBytes, isTransportChecksumValid } from './segment.ts'
 
 const tcpAcknowledge = 0x10
 const tcpPush = 0x08
 const doNotFragment = 0x4000
 /** The kernel accepts a UDP GSO packet of at most this many segments (UDP_MAX_SEGMENTS before Linux 6.9). */
-export const bundlePacketsMax = 64
+export const gsoSegmentsMax = 64
 const totalBytesMax = 0xffff
 
 /** Merges consecutive packets of one flow into a large GRO packet. One instance is reused, to avoid allocations. */
-export class GroBundle {
+export class GroCoalescer {
   readonly #view: DataView
   #isUdpTaken: boolean
   #firstAt = 0
@@ -57,11 +64,11 @@ export class GroBundle {
     this.packets = 1
     this.#firstAt = at
     this.#isFirstChecked = false
-    this.#protocol = protocolOf(view, at)
+    this.#protocol = readIpProtocol(view, at)
     const isTaken = this.#protocol === protocolTcp || (this.#protocol === protocolUdp && this.#isUdpTaken)
-    const isPlain = headerBytesOf(view, at) === 20 && (fragmentOf(view, at) & ~doNotFragment) === 0
-    this.#headerBytes = isTaken && isPlain ? bundleHeaderBytes(view, at) : 0
-    this.#segmentBytes = totalBytesOf(view, at) - this.#headerBytes
+    const isPlain = readIpHeaderLength(view, at) === 20 && (readIpFragmentField(view, at) & ~doNotFragment) === 0
+    this.#headerBytes = isTaken && isPlain ? ipAndTransportHeaderBytes(view, at) : 0
+    this.#segmentBytes = readIpTotalLength(view, at) - this.#headerBytes
     this.#payloadBytes = this.#segmentBytes
     this.#lastPayloadBytes = this.#segmentBytes
     this.#isClosed = this.#headerBytes === 0 || this.#segmentBytes === 0 || !this.#hasPlainTransport(at)
@@ -71,7 +78,7 @@ export class GroBundle {
   /** Merges the packet at offset `at` into the current GRO packet; false if it is not the next one of the same flow. */
   append(at: number): boolean {
     const view = this.#view
-    if (this.#isClosed || this.packets === bundlePacketsMax || !this.#continues(at)) return false
+    if (this.#isClosed || this.packets === gsoSegmentsMax || !this.#continues(at)) return false
     // The kernel does not verify the checksums of a merged (GRO) packet, so a corrupted packet must not be merged.
     if (!this.#isFirstChecked) {
       this.#isFirstChecked = true
@@ -81,7 +88,7 @@ export class GroBundle {
       }
     }
     if (!this.#isSound(at)) return false
-    const payloadBytes = totalBytesOf(view, at) - this.#headerBytes
+    const payloadBytes = readIpTotalLength(view, at) - this.#headerBytes
     this.packets += 1
     this.#payloadBytes += payloadBytes
     this.#lastPayloadBytes = payloadBytes
@@ -111,7 +118,7 @@ export class GroBundle {
     }
     target.setUint16(at + 2, headerBytes + this.#payloadBytes)
     target.setUint16(at + 10, 0)
-    target.setUint16(at + 10, checksumOf(sumWords(target, at, at + 20)))
+    target.setUint16(at + 10, finishChecksum(sumWords(target, at, at + 20)))
     const transportBytes = headerBytes - 20 + this.#payloadBytes
     const openSum = foldSum(pseudoHeaderSum(target, at, this.#protocol, transportBytes))
     if (isTcp) {
@@ -129,7 +136,7 @@ export class GroBundle {
   }
 
   #hasPlainTransport(at: number): boolean {
-    if (this.#protocol === protocolUdp) return this.#view.getUint16(at + 24) === totalBytesOf(this.#view, at) - 20
+    if (this.#protocol === protocolUdp) return this.#view.getUint16(at + 24) === readIpTotalLength(this.#view, at) - 20
     return (this.#view.getUint8(at + 33) & ~tcpPush) === tcpAcknowledge && (this.#view.getUint8(at + 32) & 0x0f) === 0
   }
 
@@ -143,9 +150,9 @@ export class GroBundle {
     if (view.getUint16(at + 8) !== view.getUint16(first + 8)) return false
     if (view.getUint32(at + 12) !== view.getUint32(first + 12)) return false
     if (view.getUint32(at + 16) !== view.getUint32(first + 16)) return false
-    if (bundleHeaderBytes(view, at) !== this.#headerBytes || !this.#hasPlainTransport(at)) return false
+    if (ipAndTransportHeaderBytes(view, at) !== this.#headerBytes || !this.#hasPlainTransport(at)) return false
     if (view.getUint32(at + 20) !== view.getUint32(first + 20)) return false
-    const payloadBytes = totalBytesOf(view, at) - this.#headerBytes
+    const payloadBytes = readIpTotalLength(view, at) - this.#headerBytes
     if (payloadBytes === 0 || payloadBytes > this.#segmentBytes) return false
     if (this.#headerBytes + this.#payloadBytes + payloadBytes > totalBytesMax) return false
     if (view.getUint16(at + 4) !== ((view.getUint16(first + 4) + this.packets) & 0xffff)) return false
@@ -163,6 +170,6 @@ export class GroBundle {
   }
 
   #isSound(at: number): boolean {
-    return foldSum(sumWords(this.#view, at, at + 20)) === 0xffff && isTransportChecksumRight(this.#view, at)
+    return foldSum(sumWords(this.#view, at, at + 20)) === 0xffff && isTransportChecksumValid(this.#view, at)
   }
 }

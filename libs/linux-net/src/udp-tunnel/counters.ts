@@ -25,7 +25,7 @@ const dropPlaces: Readonly<Record<UdpTunnelDropReason, number>> = {
 }
 
 /** The tunnel's packet counters in shared memory, as aligned doubles, which all supported CPUs write atomically. */
-export class CounterBlock {
+export class SharedTunnelCounters {
   readonly memory: SharedArrayBuffer
   readonly #values: Float64Array
 

@@ -6,40 +6,40 @@
  * Rules: docs/rules/flannel.md §7.1. In addition it uses longest-prefix match, checks senders, and drops truncated
  * packets.
  */
-import { Arena } from './arena.ts'
+import { SyscallBufferArena } from './arena.ts'
 import { decrementTimeToLive } from './checksum.ts'
-import type { CounterBlock } from './counters.ts'
+import type { SharedTunnelCounters } from './counters.ts'
 import { DatagramSender } from './datagram-sender.ts'
-import { DeviceWriter } from './device-writer.ts'
-import { destinationOf, packetDropReason, sourceOf, totalBytesOf } from './ip-packet.ts'
+import { TunDeviceWriter } from './device-writer.ts'
+import { packetDropReason, readIpDestination, readIpSource, readIpTotalLength } from './ip-packet.ts'
 import {
-  checksumOffsetOf,
-  checksumStartOf,
-  gsoSizeOf,
   gsoType,
-  gsoTypeOf,
   isChecksumPartial,
+  readChecksumOffset,
+  readChecksumStart,
+  readGsoSize,
+  readGsoType,
   vnetHeaderBytes,
 } from './offload.ts'
 import { isPeerPublicIp, lookUpPeer, type PeerTable } from './peer-table.ts'
-import { bundleHeaderBytes, completeChecksum, writeSegmentHeader } from './segment.ts'
+import { completeChecksum, ipAndTransportHeaderBytes, writeSegmentHeader } from './segment.ts'
 import {
   EAGAIN,
   EINTR,
   iovecBytes,
-  messageTruncated,
   mmsghdrBytes,
-  mmsghdrField,
+  mmsghdrFieldOffsets,
+  msgTruncFlag,
   pollErrorMask,
   pollfdBytes,
   pollIn,
   type Syscalls,
   sockaddrBytes,
   solUdp,
-  udpGro,
+  udpGroSockopt,
   writeSocketAddress,
 } from './syscalls.ts'
-import { unreachableBytesMax, writeUnreachable } from './unreachable.ts'
+import { icmpUnreachableBytesMax, writeIcmpUnreachable } from './unreachable.ts'
 
 export type DataPlaneOptions = {
   readonly device: number
@@ -76,11 +76,11 @@ const doNotWait = 0x40
 
 export class DataPlane {
   readonly #system: Syscalls
-  readonly #counters: CounterBlock
+  readonly #counters: SharedTunnelCounters
   readonly #options: DataPlaneOptions
-  readonly #arena: Arena
+  readonly #arena: SyscallBufferArena
   readonly #sender: DatagramSender
-  readonly #writer: DeviceWriter
+  readonly #writer: TunDeviceWriter
   readonly #readsMax: number
   readonly #datagramsMax: number
   readonly #readAt: number
@@ -94,19 +94,19 @@ export class DataPlane {
   /** Keeps the buffer alive, because the kernel is given its address. */
   #peerAddresses = new Uint8Array(0)
 
-  constructor(system: Syscalls, counters: CounterBlock, table: PeerTable, options: DataPlaneOptions) {
+  constructor(system: Syscalls, counters: SharedTunnelCounters, table: PeerTable, options: DataPlaneOptions) {
     const { device, socket, wake, isBundling, isUdpBundled } = options
     this.#system = system
     this.#counters = counters
     this.#options = options
     const bytes = new Uint8Array(datagramsMax * datagramBytesMax + readAreaBytes + 2 ** 19)
-    const arena = new Arena(bytes, system.addressOf(bytes))
+    const arena = new SyscallBufferArena(bytes, system.addressOf(bytes))
     this.#arena = arena
     this.#readsMax = isBundling ? readsMax : 1
     this.#datagramsMax = isBundling ? datagramsMax : 1
     this.#readAt = arena.take(readAreaBytes)
     this.#pollAt = arena.takePollEntries([device, socket, wake], pollIn)
-    this.#answerAt = arena.take(unreachableBytesMax)
+    this.#answerAt = arena.take(icmpUnreachableBytesMax)
     this.#messagesAt = arena.take(datagramsMax * mmsghdrBytes)
     this.#namesAt = arena.take(datagramsMax * sockaddrBytes)
     this.#controlsAt = arena.take(datagramsMax * datagramControlBytes)
@@ -116,15 +116,18 @@ export class DataPlane {
       const message = this.#messagesAt + index * mmsghdrBytes
       const vector = vectorsAt + index * iovecBytes
       arena.setVector(vector, this.#datagramsAt + index * datagramBytesMax, datagramBytesMax)
-      arena.setPointer(message + mmsghdrField.name, arena.base + this.#namesAt + index * sockaddrBytes)
-      arena.setPointer(message + mmsghdrField.vectors, arena.base + vector)
-      arena.view.setUint32(message + mmsghdrField.vectorCount, 1, true)
-      arena.setPointer(message + mmsghdrField.control, arena.base + this.#controlsAt + index * datagramControlBytes)
+      arena.setPointer(message + mmsghdrFieldOffsets.name, arena.base + this.#namesAt + index * sockaddrBytes)
+      arena.setPointer(message + mmsghdrFieldOffsets.vectors, arena.base + vector)
+      arena.view.setUint32(message + mmsghdrFieldOffsets.vectorCount, 1, true)
+      arena.setPointer(
+        message + mmsghdrFieldOffsets.control,
+        arena.base + this.#controlsAt + index * datagramControlBytes,
+      )
       this.#resetMessage(message)
     }
 
     this.#sender = new DatagramSender(system, arena, counters, socket, isBundling)
-    this.#writer = new DeviceWriter(system, arena, counters, device, { isTcp: isBundling, isUdp: isUdpBundled })
+    this.#writer = new TunDeviceWriter(system, arena, counters, device, { isTcp: isBundling, isUdp: isUdpBundled })
     this.#table = table
     this.usePeers(table)
   }
@@ -206,8 +209,8 @@ export class DataPlane {
     for (let index = 0; index < count; index += 1) {
       const message = this.#messagesAt + index * mmsghdrBytes
       const at = this.#datagramsAt + index * datagramBytesMax
-      const bytes = view.getUint32(message + mmsghdrField.moved, true)
-      if ((view.getUint32(message + mmsghdrField.flags, true) & messageTruncated) !== 0) {
+      const bytes = view.getUint32(message + mmsghdrFieldOffsets.moved, true)
+      if ((view.getUint32(message + mmsghdrFieldOffsets.flags, true) & msgTruncFlag) !== 0) {
         this.#counters.drop('truncated')
       } else {
         const sender = view.getUint32(this.#namesAt + index * sockaddrBytes + 4)
@@ -231,25 +234,25 @@ export class DataPlane {
     const at = offloadAt + vnetHeaderBytes
     const problem = packetDropReason(view, at, readBytes - vnetHeaderBytes)
     if (problem !== undefined) return void this.#counters.drop(problem)
-    const peer = lookUpPeer(this.#table, destinationOf(view, at))
+    const peer = lookUpPeer(this.#table, readIpDestination(view, at))
     if (peer < 0) return void this.#answerUnreachable(at)
     if (!decrementTimeToLive(view, at)) return void this.#counters.drop('ttl-expired')
-    const kind = gsoTypeOf(view, offloadAt)
+    const kind = readGsoType(view, offloadAt)
     if (kind === gsoType.none) {
       const isComplete =
         !isChecksumPartial(view, offloadAt) ||
-        completeChecksum(view, at, checksumStartOf(view, offloadAt), checksumOffsetOf(view, offloadAt))
-      if (isComplete) this.#sender.add(peer, at, totalBytesOf(view, at), 0, 0)
+        completeChecksum(view, at, readChecksumStart(view, offloadAt), readChecksumOffset(view, offloadAt))
+      if (isComplete) this.#sender.add(peer, at, readIpTotalLength(view, at), 0, 0)
       else this.#counters.drop('truncated')
       return
     }
-    const headerBytes = bundleHeaderBytes(view, at)
-    const segmentBytes = gsoSizeOf(view, offloadAt)
+    const headerBytes = ipAndTransportHeaderBytes(view, at)
+    const segmentBytes = readGsoSize(view, offloadAt)
     if (headerBytes === 0 || segmentBytes === 0 || (kind !== gsoType.tcp && kind !== gsoType.udp)) {
       this.#counters.drop('not-ipv4')
       return
     }
-    const payloadBytes = totalBytesOf(view, at) - headerBytes
+    const payloadBytes = readIpTotalLength(view, at) - headerBytes
     for (let payloadAt = 0; payloadAt < payloadBytes; payloadAt += segmentBytes) {
       const slot = this.#sender.headerSlot()
       const size = writeSegmentHeader(view, slot, view, at, headerBytes, segmentBytes, payloadAt)
@@ -262,7 +265,7 @@ export class DataPlane {
     const problem = packetDropReason(view, at, bytes)
     if (problem !== undefined) return void this.#counters.drop(problem)
     if (this.#options.isSenderChecked) {
-      const peer = lookUpPeer(this.#table, sourceOf(view, at))
+      const peer = lookUpPeer(this.#table, readIpSource(view, at))
       if (peer < 0 || this.#table.publicIps[peer] !== sender) {
         this.#counters.drop(isPeerPublicIp(this.#table, sender) ? 'foreign-source' : 'unknown-sender')
         return
@@ -275,23 +278,23 @@ export class DataPlane {
   #answerUnreachable(at: number): void {
     const { view } = this.#arena
     this.#counters.drop('no-route')
-    const bytes = writeUnreachable(view, this.#answerAt, view, at, this.#options.address)
+    const bytes = writeIcmpUnreachable(view, this.#answerAt, view, at, this.#options.address)
     if (bytes > 0 && this.#writer.writeAlone(this.#answerAt, bytes)) this.#counters.add('unreachableAnswers', 1)
   }
 
   /** The UDP_GRO segment size of a message; 0 if it holds a single datagram. */
   #gatheredSize(index: number, message: number): number {
     const { view } = this.#arena
-    if (view.getUint32(message + mmsghdrField.controlBytes, true) < 20) return 0
+    if (view.getUint32(message + mmsghdrFieldOffsets.controlBytes, true) < 20) return 0
     const control = this.#controlsAt + index * datagramControlBytes
-    const isSize = view.getUint32(control + 8, true) === solUdp && view.getUint32(control + 12, true) === udpGro
+    const isSize = view.getUint32(control + 8, true) === solUdp && view.getUint32(control + 12, true) === udpGroSockopt
     return isSize ? view.getUint32(control + 16, true) : 0
   }
 
   #resetMessage(message: number): void {
     const { view } = this.#arena
-    view.setUint32(message + mmsghdrField.nameBytes, sockaddrBytes, true)
-    view.setUint32(message + mmsghdrField.controlBytes, datagramControlBytes, true)
-    view.setUint32(message + mmsghdrField.flags, 0, true)
+    view.setUint32(message + mmsghdrFieldOffsets.nameBytes, sockaddrBytes, true)
+    view.setUint32(message + mmsghdrFieldOffsets.controlBytes, datagramControlBytes, true)
+    view.setUint32(message + mmsghdrFieldOffsets.flags, 0, true)
   }
 }

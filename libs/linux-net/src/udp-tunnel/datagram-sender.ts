@@ -2,10 +2,10 @@
  * Batches outgoing packets into one `sendmmsg` call. Packets of equal length to one peer share a message, which the
  * kernel splits into datagrams (UDP_SEGMENT).
  */
-import { type Arena, iovecAt } from './arena.ts'
-import type { CounterBlock } from './counters.ts'
+import { iovecOffset, type SyscallBufferArena } from './arena.ts'
+import type { SharedTunnelCounters } from './counters.ts'
 import {
-  controlBytes,
+  cmsgSpaceBytes,
   EAGAIN,
   EINTR,
   EINVAL,
@@ -13,12 +13,12 @@ import {
   EMSGSIZE,
   EOPNOTSUPP,
   mmsghdrBytes,
-  mmsghdrField,
+  mmsghdrFieldOffsets,
   pollOut,
   type Syscalls,
   sockaddrBytes,
   solUdp,
-  udpSegment,
+  udpSegmentSockopt,
 } from './syscalls.ts'
 
 /** The maximum number of segments in one message (UDP_MAX_SEGMENTS before Linux 6.9). */
@@ -35,8 +35,8 @@ const waitMs = 2
 
 export class DatagramSender {
   readonly #system: Syscalls
-  readonly #arena: Arena
-  readonly #counters: CounterBlock
+  readonly #arena: SyscallBufferArena
+  readonly #counters: SharedTunnelCounters
   readonly #socket: number
   readonly #messagesAt: number
   readonly #vectorsAt: number
@@ -53,7 +53,13 @@ export class DatagramSender {
   #openPeer = -1
   #openSize = 0
 
-  constructor(system: Syscalls, arena: Arena, counters: CounterBlock, socket: number, isSegmenting: boolean) {
+  constructor(
+    system: Syscalls,
+    arena: SyscallBufferArena,
+    counters: SharedTunnelCounters,
+    socket: number,
+    isSegmenting: boolean,
+  ) {
     this.#system = system
     this.#arena = arena
     this.#counters = counters
@@ -61,15 +67,15 @@ export class DatagramSender {
     this.#isSegmenting = isSegmenting
     this.#messagesAt = arena.take(messagesMax * mmsghdrBytes)
     this.#vectorsAt = arena.take(vectorsMax * 16)
-    this.#controlsAt = arena.take(messagesMax * controlBytes)
+    this.#controlsAt = arena.take(messagesMax * cmsgSpaceBytes)
     this.#slotsAt = arena.take(slotsMax * slotBytes)
     this.#pollAt = arena.takePollEntries([socket], pollOut)
     for (let index = 0; index < messagesMax; index += 1) {
-      const control = this.#controlsAt + index * controlBytes
+      const control = this.#controlsAt + index * cmsgSpaceBytes
       arena.view.setUint32(control, 18, true)
       arena.view.setUint32(control + 8, solUdp, true)
-      arena.view.setUint32(control + 12, udpSegment, true)
-      arena.setPointer(this.#messagesAt + index * mmsghdrBytes + mmsghdrField.control, arena.base + control)
+      arena.view.setUint32(control + 12, udpSegmentSockopt, true)
+      arena.setPointer(this.#messagesAt + index * mmsghdrBytes + mmsghdrFieldOffsets.control, arena.base + control)
     }
   }
 
@@ -145,7 +151,7 @@ export class DatagramSender {
         for (; next < count; next += 1) this.#counters.drop('queue-full', this.#segments[next] ?? 0)
         break
       }
-      const isCut = view.getUint32(this.#messagesAt + next * mmsghdrBytes + mmsghdrField.controlBytes, true) > 0
+      const isCut = view.getUint32(this.#messagesAt + next * mmsghdrBytes + mmsghdrFieldOffsets.controlBytes, true) > 0
       if (isCut && isSegmentationError(errno)) {
         // If the device lacks segmentation offload, stop using it. For other errors, send only this message packet by
         // packet.
@@ -165,17 +171,17 @@ export class DatagramSender {
     const arena = this.#arena
     const index = this.#messages
     const at = this.#messagesAt + index * mmsghdrBytes
-    arena.setPointer(at + mmsghdrField.name, this.#peerAddresses + peer * sockaddrBytes)
-    arena.view.setUint32(at + mmsghdrField.nameBytes, sockaddrBytes, true)
-    arena.setPointer(at + mmsghdrField.vectors, arena.base + iovecAt(this.#vectorsAt, this.#vectors))
-    arena.view.setUint32(at + mmsghdrField.vectorCount, 0, true)
+    arena.setPointer(at + mmsghdrFieldOffsets.name, this.#peerAddresses + peer * sockaddrBytes)
+    arena.view.setUint32(at + mmsghdrFieldOffsets.nameBytes, sockaddrBytes, true)
+    arena.setPointer(at + mmsghdrFieldOffsets.vectors, arena.base + iovecOffset(this.#vectorsAt, this.#vectors))
+    arena.view.setUint32(at + mmsghdrFieldOffsets.vectorCount, 0, true)
     this.#segments[index] = 0
     this.#bytes[index] = 0
     this.#messages = index + 1
     this.#openPeer = peer
     this.#openSize = size
     // Set the segment size now; it is used only if more packets join the message.
-    arena.view.setUint16(this.#controlsAt + index * controlBytes + 16, size, true)
+    arena.view.setUint16(this.#controlsAt + index * cmsgSpaceBytes + 16, size, true)
   }
 
   /**
@@ -188,36 +194,37 @@ export class DatagramSender {
   }
 
   #push(at: number, bytes: number): void {
-    this.#arena.setVector(iovecAt(this.#vectorsAt, this.#vectors), at, bytes)
+    this.#arena.setVector(iovecOffset(this.#vectorsAt, this.#vectors), at, bytes)
     this.#vectors += 1
-    const count = this.#messagesAt + (this.#messages - 1) * mmsghdrBytes + mmsghdrField.vectorCount
+    const count = this.#messagesAt + (this.#messages - 1) * mmsghdrBytes + mmsghdrFieldOffsets.vectorCount
     this.#arena.view.setUint32(count, this.#arena.view.getUint32(count, true) + 1, true)
   }
 
   #finish(index: number): void {
     const at = this.#messagesAt + index * mmsghdrBytes
     const isSegmented = (this.#segments[index] ?? 0) > 1
-    this.#arena.view.setUint32(at + mmsghdrField.controlBytes, isSegmented ? controlBytes : 0, true)
+    this.#arena.view.setUint32(at + mmsghdrFieldOffsets.controlBytes, isSegmented ? cmsgSpaceBytes : 0, true)
   }
 
   /** Sends the packets of one message one by one, by narrowing the message to each of them in turn. */
   #sendSingly(index: number): void {
     const { view, base } = this.#arena
     const at = this.#messagesAt + index * mmsghdrBytes
-    const size = view.getUint16(this.#controlsAt + index * controlBytes + 16, true)
-    const vectors = view.getUint32(at + mmsghdrField.vectorCount, true)
-    const firstVector = (view.getUint32(at + mmsghdrField.vectors, true) - ((base + this.#vectorsAt) >>> 0)) >>> 4
-    view.setUint32(at + mmsghdrField.controlBytes, 0, true)
+    const size = view.getUint16(this.#controlsAt + index * cmsgSpaceBytes + 16, true)
+    const vectors = view.getUint32(at + mmsghdrFieldOffsets.vectorCount, true)
+    const firstVector =
+      (view.getUint32(at + mmsghdrFieldOffsets.vectors, true) - ((base + this.#vectorsAt) >>> 0)) >>> 4
+    view.setUint32(at + mmsghdrFieldOffsets.controlBytes, 0, true)
     for (let vector = 0; vector < vectors; ) {
-      const start = iovecAt(this.#vectorsAt, firstVector + vector)
+      const start = iovecOffset(this.#vectorsAt, firstVector + vector)
       let bytes = 0
       let taken = 0
       while (bytes < size && vector + taken < vectors) {
         bytes += this.#arena.vectorLength(start + taken * 16)
         taken += 1
       }
-      this.#arena.setPointer(at + mmsghdrField.vectors, base + start)
-      view.setUint32(at + mmsghdrField.vectorCount, taken, true)
+      this.#arena.setPointer(at + mmsghdrFieldOffsets.vectors, base + start)
+      view.setUint32(at + mmsghdrFieldOffsets.vectorCount, taken, true)
       const sent = this.#system.sendmmsg(this.#socket, base + at, 1, 0)
       this.#counters.add('socketWrites', 1)
       if (sent > 0) this.#countSent(1, bytes)

@@ -1,32 +1,32 @@
 /** Writes received packets to the TUN device, merging consecutive packets of a flow into one large packet (GRO). */
-import { type Arena, iovecAt } from './arena.ts'
-import { bundlePacketsMax, GroBundle } from './bundle.ts'
-import type { CounterBlock } from './counters.ts'
-import { totalBytesOf } from './ip-packet.ts'
+import { iovecOffset, type SyscallBufferArena } from './arena.ts'
+import { GroCoalescer, gsoSegmentsMax } from './bundle.ts'
+import type { SharedTunnelCounters } from './counters.ts'
+import { readIpTotalLength } from './ip-packet.ts'
 import { vnetHeaderBytes } from './offload.ts'
 import { EAGAIN, EINTR, EINVAL, pollOut, type Syscalls } from './syscalls.ts'
 
 const waitsMax = 4
 const waitMs = 1
 
-export class DeviceWriter {
+export class TunDeviceWriter {
   readonly #system: Syscalls
-  readonly #arena: Arena
-  readonly #counters: CounterBlock
+  readonly #arena: SyscallBufferArena
+  readonly #counters: SharedTunnelCounters
   readonly #device: number
   readonly #isBundling: boolean
-  readonly #bundle: GroBundle
+  readonly #bundle: GroCoalescer
   readonly #vectorsAt: number
   readonly #plainAt: number
   readonly #headerAt: number
   readonly #pollAt: number
-  readonly #packets = new Float64Array(bundlePacketsMax)
+  readonly #packets = new Float64Array(gsoSegmentsMax)
   #waits = 0
 
   constructor(
     system: Syscalls,
-    arena: Arena,
-    counters: CounterBlock,
+    arena: SyscallBufferArena,
+    counters: SharedTunnelCounters,
     device: number,
     bundling: { readonly isTcp: boolean; readonly isUdp: boolean },
   ) {
@@ -35,8 +35,8 @@ export class DeviceWriter {
     this.#counters = counters
     this.#device = device
     this.#isBundling = bundling.isTcp
-    this.#bundle = new GroBundle(arena.view, bundling.isUdp)
-    this.#vectorsAt = arena.take((bundlePacketsMax + 2) * 16)
+    this.#bundle = new GroCoalescer(arena.view, bundling.isUdp)
+    this.#vectorsAt = arena.take((gsoSegmentsMax + 2) * 16)
     this.#plainAt = arena.take(vnetHeaderBytes)
     this.#headerAt = arena.take(vnetHeaderBytes + 128)
     this.#pollAt = arena.takePollEntries([device], pollOut)
@@ -49,7 +49,7 @@ export class DeviceWriter {
       if (this.#isBundling && bundle.append(at)) {
         this.#packets[bundle.packets - 1] = at
         const payloadAt = at + bundle.headerBytes
-        this.#arena.setVector(iovecAt(this.#vectorsAt, bundle.packets), payloadAt, bundle.lastPayloadBytes)
+        this.#arena.setVector(iovecOffset(this.#vectorsAt, bundle.packets), payloadAt, bundle.lastPayloadBytes)
         return
       }
       this.#write()
@@ -69,7 +69,7 @@ export class DeviceWriter {
   /** Writes one packet to the TUN device at once, without merging it with pending packets. */
   writeAlone(at: number, bytes: number): boolean {
     this.#arena.setVector(this.#vectorsAt, this.#plainAt, vnetHeaderBytes)
-    this.#arena.setVector(iovecAt(this.#vectorsAt, 1), at, bytes)
+    this.#arena.setVector(iovecOffset(this.#vectorsAt, 1), at, bytes)
     return this.#writeVectors(2, 1) === 0
   }
 
@@ -83,11 +83,15 @@ export class DeviceWriter {
     bundle.writeHeader(arena.view, this.#headerAt)
     arena.setVector(this.#vectorsAt, this.#headerAt, vnetHeaderBytes + bundle.headerBytes)
     const payloadAt = first + bundle.headerBytes
-    arena.setVector(iovecAt(this.#vectorsAt, 1), payloadAt, totalBytesOf(arena.view, first) - bundle.headerBytes)
+    arena.setVector(
+      iovecOffset(this.#vectorsAt, 1),
+      payloadAt,
+      readIpTotalLength(arena.view, first) - bundle.headerBytes,
+    )
     const errno = this.#writeVectors(count + 1, 0)
     if (errno === 0) {
       let bytes = 0
-      for (let index = 0; index < count; index += 1) bytes += totalBytesOf(arena.view, this.#packets[index] ?? 0)
+      for (let index = 0; index < count; index += 1) bytes += readIpTotalLength(arena.view, this.#packets[index] ?? 0)
       this.#countReceived(count, bytes)
     } else if (errno === EINVAL) {
       // The kernel rejected the merged (GSO) packet although it announced support, so write its segments one by one.
@@ -97,7 +101,7 @@ export class DeviceWriter {
   }
 
   #writePacket(at: number): void {
-    const bytes = totalBytesOf(this.#arena.view, at)
+    const bytes = readIpTotalLength(this.#arena.view, at)
     if (this.writeAlone(at, bytes)) this.#countReceived(1, bytes)
   }
 

@@ -21,5 +21,5 @@ export type TunnelThreadMessage =
   | ({ readonly type: 'failed'; readonly code: LinuxNetErrorCode; readonly message: string } & ClusterErrorOptions)
 
 /** The positions of the request counter and the stop flag in `control`, the array shared with the worker thread. */
-export const generationIndex = 0
-export const stopIndex = 1
+export const requestCounterSlot = 0
+export const stopFlagSlot = 1

@@ -15,13 +15,13 @@ const ecnBit = 0x80
 /** Whether the TCP or UDP checksum is partial: it covers only the pseudo header. */
 export const isChecksumPartial = (view: DataView, at: number): boolean => (view.getUint8(at) & needsChecksum) !== 0
 /** The `gso_type`: one of `gsoType`, or a type that was never enabled. */
-export const gsoTypeOf = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
+export const readGsoType = (view: DataView, at: number): number => view.getUint8(at + 1) & ~ecnBit
 /** `gso_size`: the payload size of each segment of a GSO packet, except the last. */
-export const gsoSizeOf = (view: DataView, at: number): number => view.getUint16(at + 4, true)
+export const readGsoSize = (view: DataView, at: number): number => view.getUint16(at + 4, true)
 /** `csum_start`: the offset in the packet at which the checksum starts. */
-export const checksumStartOf = (view: DataView, at: number): number => view.getUint16(at + 6, true)
+export const readChecksumStart = (view: DataView, at: number): number => view.getUint16(at + 6, true)
 /** `csum_offset`: the offset of the checksum field from `csum_start`. */
-export const checksumOffsetOf = (view: DataView, at: number): number => view.getUint16(at + 8, true)
+export const readChecksumOffset = (view: DataView, at: number): number => view.getUint16(at + 8, true)
 
 /** Writes the virtio-net header of a GSO packet with a partial checksum. Offsets count from the packet's first byte. */
 export function writeGsoHeader(

@@ -5,9 +5,9 @@ import { Worker } from 'node:worker_threads'
 import { parseIp4 } from '@cluster/subnet'
 import { LinuxNetError } from '../errors.ts'
 import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
-import { CounterBlock } from './counters.ts'
-import { generationIndex, stopIndex, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
-import { buildPeerTable, findBadPeer } from './peer-table.ts'
+import { SharedTunnelCounters } from './counters.ts'
+import { requestCounterSlot, stopFlagSlot, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
+import { buildPeerTable, findInvalidPeer } from './peer-table.ts'
 
 type Opened = Extract<TunnelThreadMessage, { type: 'opened' }>
 
@@ -23,7 +23,7 @@ export async function openUdpTunnel(
 ): Promise<UdpTunnel> {
   const { name = 'flannel%d', bind, peers = [], isSenderChecked = true, isBundling = true, workerFile } = options
   refuseBadPeers(peers)
-  const counters = new CounterBlock()
+  const counters = new SharedTunnelCounters()
   const controlMemory = new SharedArrayBuffer(8)
   const control = new Int32Array(controlMemory)
   const workerData: TunnelThreadData = {
@@ -57,11 +57,11 @@ export async function openUdpTunnel(
 
   let isWakeOpen = true
   const wakeThread = (): void => {
-    Atomics.add(control, generationIndex, 1)
+    Atomics.add(control, requestCounterSlot, 1)
     if (isWakeOpen) writeSync(wake, wakeBytes)
   }
   const stop = (): void => {
-    Atomics.store(control, stopIndex, 1)
+    Atomics.store(control, stopFlagSlot, 1)
     wakeThread()
   }
   // The thread blocks in `poll`, so without this the process would hang on exit.
@@ -95,7 +95,7 @@ export async function openUdpTunnel(
 const wakeBytes = new Uint8Array(new BigUint64Array([1n]).buffer)
 
 function refuseBadPeers(peers: readonly UdpTunnelPeer[]): void {
-  const bad = findBadPeer(peers)
+  const bad = findInvalidPeer(peers)
   if (bad === undefined) return
   throw badPeer(`no subnet with the IPv4 address of its machine: ${bad.subnet} at ${bad.publicIp}`)
 }

@@ -1,7 +1,7 @@
 import { parseIp4, parseNet4 } from '@cluster/subnet'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { buildPeerTable, findBadPeer, isPeerPublicIp, lookUpPeer } from './peer-table.ts'
+import { buildPeerTable, findInvalidPeer, isPeerPublicIp, lookUpPeer } from './peer-table.ts'
 
 const address = (text: string): number => parseIp4(text) ?? Number.NaN
 
@@ -74,5 +74,5 @@ it.each(['', '1.2.3.4', '1.2.3.4/', '1.2.3.4/33', '1.2.3/8', '1.2.3.4/-1'])('%j 
 )
 it('names the peer that is none', () => {
   const bad = { subnet: '10.5.1.0/24', publicIp: 'machine-2' }
-  expect(findBadPeer([{ subnet: '10.5.0.0/24', publicIp: '10.78.0.2' }, bad])).toBe(bad)
+  expect(findInvalidPeer([{ subnet: '10.5.0.0/24', publicIp: '10.78.0.2' }, bad])).toBe(bad)
 })

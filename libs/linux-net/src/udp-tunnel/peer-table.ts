@@ -18,10 +18,10 @@ export type PeerTable = {
 }
 
 /** The first peer with an invalid subnet or address, if any. */
-export const findBadPeer = (peers: readonly UdpTunnelPeer[]): UdpTunnelPeer | undefined =>
+export const findInvalidPeer = (peers: readonly UdpTunnelPeer[]): UdpTunnelPeer | undefined =>
   peers.find(({ subnet, publicIp }) => parseNet4(subnet) === undefined || parseIp4(publicIp) === undefined)
 
-/** Builds the table from peers that `findBadPeer` has validated. If a subnet appears twice, the last peer wins. */
+/** Builds the table from peers that `findInvalidPeer` has validated. If a subnet appears twice, the last peer wins. */
 export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: number): PeerTable {
   const prefixes = peers.flatMap(({ subnet }, peer) => {
     const prefix = parseNet4(subnet)

@@ -3,18 +3,18 @@
  * checksums. Only headers are written; the payload is not copied. Rules: the kernel's tcp_gso_segment and UDP
  * segmentation; RFC 9293, RFC 768.
  */
-import { checksumOf, foldSum, pseudoHeaderSum, sumWords, udpChecksumOf } from './checksum.ts'
-import { headerBytesOf, protocolOf, protocolTcp, protocolUdp, totalBytesOf } from './ip-packet.ts'
+import { finishChecksum, finishUdpChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import { protocolTcp, protocolUdp, readIpHeaderLength, readIpProtocol, readIpTotalLength } from './ip-packet.ts'
 
 const tcpFin = 0x01
 const tcpPush = 0x08
 const tcpCongestionWindowReduced = 0x80
 
 /** The bytes of a packet's IPv4 and TCP or UDP header together; 0 where it has none or the packet ends before it. */
-export function bundleHeaderBytes(view: DataView, at: number): number {
-  const ipBytes = headerBytesOf(view, at)
-  const totalBytes = totalBytesOf(view, at)
-  const protocol = protocolOf(view, at)
+export function ipAndTransportHeaderBytes(view: DataView, at: number): number {
+  const ipBytes = readIpHeaderLength(view, at)
+  const totalBytes = readIpTotalLength(view, at)
+  const protocol = readIpProtocol(view, at)
   if (protocol === protocolUdp) return totalBytes >= ipBytes + 8 ? ipBytes + 8 : 0
   if (protocol !== protocolTcp || totalBytes < ipBytes + 20) return 0
   const tcpBytes = (view.getUint8(at + ipBytes + 12) >>> 4) * 4
@@ -39,18 +39,18 @@ export function writeSegmentHeader(
   segmentBytes: number,
   payloadAt: number,
 ): number {
-  const ipBytes = headerBytesOf(view, at)
-  const payloadLeft = totalBytesOf(view, at) - headerBytes - payloadAt
+  const ipBytes = readIpHeaderLength(view, at)
+  const payloadLeft = readIpTotalLength(view, at) - headerBytes - payloadAt
   const payloadBytes = Math.min(segmentBytes, payloadLeft)
   for (let offset = 0; offset < headerBytes; offset += 4)
     target.setUint32(targetAt + offset, view.getUint32(at + offset))
   target.setUint16(targetAt + 2, headerBytes + payloadBytes)
   target.setUint16(targetAt + 4, (view.getUint16(at + 4) + payloadAt / segmentBytes) & 0xffff)
   target.setUint16(targetAt + 10, 0)
-  target.setUint16(targetAt + 10, checksumOf(sumWords(target, targetAt, targetAt + ipBytes)))
+  target.setUint16(targetAt + 10, finishChecksum(sumWords(target, targetAt, targetAt + ipBytes)))
 
   const transport = targetAt + ipBytes
-  const protocol = protocolOf(view, at)
+  const protocol = readIpProtocol(view, at)
   const from = at + headerBytes + payloadAt
   const payloadSum =
     pseudoHeaderSum(view, at, protocol, headerBytes - ipBytes + payloadBytes) +
@@ -63,31 +63,31 @@ export function writeSegmentHeader(
     if (payloadAt > 0) flags &= ~tcpCongestionWindowReduced
     target.setUint8(transport + 13, flags)
     target.setUint16(transport + 16, 0)
-    target.setUint16(transport + 16, checksumOf(payloadSum + sumWords(target, transport, targetAt + headerBytes)))
+    target.setUint16(transport + 16, finishChecksum(payloadSum + sumWords(target, transport, targetAt + headerBytes)))
   } else {
     target.setUint16(transport + 4, 8 + payloadBytes)
     target.setUint16(transport + 6, 0)
-    target.setUint16(transport + 6, udpChecksumOf(payloadSum + sumWords(target, transport, transport + 8)))
+    target.setUint16(transport + 6, finishUdpChecksum(payloadSum + sumWords(target, transport, transport + 8)))
   }
   return payloadBytes
 }
 
 /** Completes the partial checksum of a single packet; `false` if the checksum field is out of bounds. */
 export function completeChecksum(view: DataView, at: number, start: number, offset: number): boolean {
-  const end = at + totalBytesOf(view, at)
+  const end = at + readIpTotalLength(view, at)
   const from = at + start
   const field = from + offset
   if (field + 2 > end) return false
   const sum = sumWords(view, from, end)
-  view.setUint16(field, protocolOf(view, at) === protocolUdp ? udpChecksumOf(sum) : checksumOf(sum))
+  view.setUint16(field, readIpProtocol(view, at) === protocolUdp ? finishUdpChecksum(sum) : finishChecksum(sum))
   return true
 }
 
 /** Verifies the checksum of an unfragmented TCP or UDP packet. A UDP packet without a checksum fails. */
-export function isTransportChecksumRight(view: DataView, at: number): boolean {
-  const ipBytes = headerBytesOf(view, at)
-  const length = totalBytesOf(view, at) - ipBytes
-  const protocol = protocolOf(view, at)
+export function isTransportChecksumValid(view: DataView, at: number): boolean {
+  const ipBytes = readIpHeaderLength(view, at)
+  const length = readIpTotalLength(view, at) - ipBytes
+  const protocol = readIpProtocol(view, at)
   if (protocol === protocolUdp && view.getUint16(at + ipBytes + 6) === 0) return false
   const from = at + ipBytes
   return foldSum(pseudoHeaderSum(view, at, protocol, length) + sumWords(view, from, from + length)) === 0xffff

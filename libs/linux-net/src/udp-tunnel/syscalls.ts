@@ -10,7 +10,7 @@ export const { EAGAIN, EINTR, EINVAL, EIO, EMSGSIZE, EOPNOTSUPP } = constants.er
 
 /** The bytes of a `struct mmsghdr`, and where its fields are. */
 export const mmsghdrBytes = 64
-export const mmsghdrField = {
+export const mmsghdrFieldOffsets = {
   name: 0,
   nameBytes: 8,
   vectors: 16,
@@ -27,11 +27,11 @@ export const iovecBytes = 16
 export const sockaddrBytes = 16
 export const familyIpv4 = 2
 /** The padded size of a `struct cmsghdr` with one integer. */
-export const controlBytes = 24
+export const cmsgSpaceBytes = 24
 export const solUdp = 17
-export const udpSegment = 103
-export const udpGro = 104
-export const messageTruncated = 0x20
+export const udpSegmentSockopt = 103
+export const udpGroSockopt = 104
+export const msgTruncFlag = 0x20
 export const pollIn = 1
 export const pollOut = 4
 export const pollErrorMask = 0x38
@@ -165,7 +165,7 @@ export async function loadSyscalls(): Promise<TunnelSyscalls> {
       for (const option of [sendBufferForced, receiveBufferForced]) {
         setOption(descriptor, levelSocket, option, addressOfNumber(socketBufferBytes), 4)
       }
-      if (isBundling) setOption(descriptor, solUdp, udpGro, addressOfNumber(1), 4)
+      if (isBundling) setOption(descriptor, solUdp, udpGroSockopt, addressOfNumber(1), 4)
       const bytes = new Uint8Array(sockaddrBytes)
       const view = new DataView(bytes.buffer)
       writeSocketAddress(view, 0, address, port)

@@ -2,15 +2,15 @@ import { parseIp4 } from '@cluster/subnet'
 import { describe, expect, it } from 'vitest'
 import { makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
 import { foldSum, sumWords } from './checksum.ts'
-import { unreachableBytesMax, writeUnreachable } from './unreachable.ts'
+import { icmpUnreachableBytesMax, writeIcmpUnreachable } from './unreachable.ts'
 
 const answerTo = (fields: PacketFields): Uint8Array => {
-  const target = new Uint8Array(unreachableBytesMax)
-  const bytes = writeUnreachable(viewOf(target), 0, viewOf(makePacket(fields)), 0, parseIp4('10.5.1.0') ?? 0)
+  const target = new Uint8Array(icmpUnreachableBytesMax)
+  const bytes = writeIcmpUnreachable(viewOf(target), 0, viewOf(makePacket(fields)), 0, parseIp4('10.5.1.0') ?? 0)
   return target.subarray(0, bytes)
 }
 
-describe('writeUnreachable', () => {
+describe('writeIcmpUnreachable', () => {
   const offender = { protocol: 'udp', payload: new Uint8Array(50).fill(9) } as const
   const answer = answerTo(offender)
   it('is "net unreachable" from our device to the sender, time to live 8', () => {
@@ -32,6 +32,6 @@ describe('writeUnreachable', () => {
     ['nobody', { source: '0.0.0.0' }],
   ])('is not given to %s', (_, fields) => expect(answerTo(fields).length).toBe(0))
   it('fits the longest header that is answered', () => {
-    expect(answerTo({ ipOptions: Array.from({ length: 36 }, () => 1) }).length).toBe(unreachableBytesMax)
+    expect(answerTo({ ipOptions: Array.from({ length: 36 }, () => 1) }).length).toBe(icmpUnreachableBytesMax)
   })
 })

@@ -4,9 +4,9 @@
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { LinuxNetError } from '../errors.ts'
-import { CounterBlock } from './counters.ts'
+import { SharedTunnelCounters } from './counters.ts'
 import { DataPlane } from './data-plane.ts'
-import { generationIndex, stopIndex, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
+import { requestCounterSlot, stopFlagSlot, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
 import { buildPeerTable, type PeerTable } from './peer-table.ts'
 import { loadSyscalls } from './syscalls.ts'
 
@@ -21,13 +21,13 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
       let table = buildPeerTable([], 0)
       const descriptors = { device: device.descriptor, socket: socket.descriptor, wake }
       const options = { ...descriptors, address, isSenderChecked, isBundling, isUdpBundled: device.isUdpBundled }
-      const plane = new DataPlane(system, new CounterBlock(data.counters), table, options)
+      const plane = new DataPlane(system, new SharedTunnelCounters(data.counters), table, options)
       const control = new Int32Array(data.control)
       // The main thread closes the eventfd, because it may still write to it.
       say({ type: 'opened', device: device.name, port: socket.port, wake })
       plane.run({
-        generation: () => Atomics.load(control, generationIndex),
-        isStopped: () => Atomics.load(control, stopIndex) === 1,
+        generation: () => Atomics.load(control, requestCounterSlot),
+        isStopped: () => Atomics.load(control, stopFlagSlot) === 1,
         table: () => {
           table = lastTable() ?? table
           return table

@@ -9,9 +9,9 @@ import {
   issueCertificate,
   PkiError,
   readCertificate,
+  readCertificateRole,
   readRequest,
   readRevocationLists,
-  roleOf,
 } from '@cluster/pki'
 import { fuzz } from '@cluster/testing/support/fuzz'
 
@@ -34,7 +34,11 @@ const readers: readonly ((der: Buffer) => string)[] = [
   (der) => {
     const certificate = readCertificate(der)
     const findings = check(certificate, { authorities: [root.certificate], purpose: 'server', name: '10.0.0.1' })
-    return [describeKey(certificate.publicKey), roleOf(certificate)?.role, ...findings.map(({ kind }) => kind)].join()
+    return [
+      describeKey(certificate.publicKey),
+      readCertificateRole(certificate)?.role,
+      ...findings.map(({ kind }) => kind),
+    ].join()
   },
   (der) => describeKey(readRequest(der).publicKey),
   (der) => String(readRevocationLists(der).some((list) => isCrlIssuedBy(list, root.certificate))),

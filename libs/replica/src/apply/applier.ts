@@ -1,17 +1,23 @@
 /** Applies committed entries to the state machine in log order, and answers the callers of local proposals. */
 import type { ClusterTime } from '../cluster-time.ts'
-import { entryDataHeadBytes, entryKind, numberOfEntry, originOfEntry, timeOfEntry } from '../entry.ts'
+import {
+  entryHeaderBytes,
+  entryKind,
+  readProposalSequence,
+  readProposalTimeMs,
+  readProposerProcessId,
+} from '../entry.ts'
 import { ReplicaError } from '../errors.ts'
-import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
-import type { ConsensusToApply, LogPosition } from '../threads/messages.ts'
-import { entryHeadBytes, type MessageReceiver } from '../threads/records.ts'
+import type { StateMachine, ZeroCopyCommandCodec } from '../state-machine.ts'
+import type { ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'
+import { entryRecordHeaderBytes, type MessageReceiver } from '../threads/records.ts'
 import type { AppliedMembership } from './membership.ts'
-import type { Proposals } from './proposals.ts'
+import type { ProposalQueue } from './proposals.ts'
 
 export type ApplierOptions<Command, Outcome> = {
   readonly machine: Pick<StateMachine<Command, Outcome>, 'apply'>
-  readonly codec: Pick<InPlaceCodec<Command>, 'decode'>
-  readonly proposals: Pick<Proposals<Command, Outcome>, 'take' | 'tell'>
+  readonly codec: Pick<ZeroCopyCommandCodec<Command>, 'decode'>
+  readonly proposals: Pick<ProposalQueue<Command, Outcome>, 'take' | 'tell'>
   readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange' | 'noteCommand'>
   /** The random ID that marks this process's proposals in the log. */
   readonly origin: number
@@ -20,7 +26,7 @@ export type ApplierOptions<Command, Outcome> = {
   readonly onCommand: (index: number, number: number, timeMs: number) => void
 }
 
-type Received = MessageReceiver<ConsensusToApply>
+type Received = MessageReceiver<ConsensusToApplyMessage>
 
 export class Applier<Command, Outcome> {
   readonly #options: ApplierOptions<Command, Outcome>
@@ -96,18 +102,18 @@ export class Applier<Command, Outcome> {
     this.#decodedBytes += record.sizeBytes
     switch (kind) {
       case entryKind.command: {
-        const timeMs = timeOfEntry(view, offset + entryHeadBytes)
+        const timeMs = readProposalTimeMs(view, offset + entryRecordHeaderBytes)
         time.notBefore(timeMs)
         machine.apply(this.#decode(record, index), { index, timeMs })
-        membership.noteCommand(originOfEntry(view, offset + entryHeadBytes), timeMs)
-        onCommand(index, numberOfEntry(view, offset + entryHeadBytes), timeMs)
+        membership.noteCommand(readProposerProcessId(view, offset + entryRecordHeaderBytes), timeMs)
+        onCommand(index, readProposalSequence(view, offset + entryRecordHeaderBytes), timeMs)
         break
       }
       case entryKind.empty:
-        if (index === 1) membership.applyFounding(record.content(entryHeadBytes).slice())
+        if (index === 1) membership.applyFounding(record.content(entryRecordHeaderBytes).slice())
         break
       case entryKind.configuration:
-        membership.applyChange(index, record.content(entryHeadBytes).slice())
+        membership.applyChange(index, record.content(entryRecordHeaderBytes).slice())
         break
       default:
         throw unknownEntry(index, `it is of kind ${kind}`)
@@ -118,7 +124,7 @@ export class Applier<Command, Outcome> {
 
   #decode(record: Received, index: number): Command {
     try {
-      return this.#options.codec.decode(record.content(entryHeadBytes + entryDataHeadBytes))
+      return this.#options.codec.decode(record.content(entryRecordHeaderBytes + entryHeaderBytes))
     } catch (cause) {
       throw unknownEntry(index, 'its command cannot be read', cause)
     }

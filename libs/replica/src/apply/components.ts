@@ -2,39 +2,39 @@
 import { createClusterTime } from '../cluster-time.ts'
 import { memberRemovedError } from '../errors.ts'
 import { noClusterTimeProblem, slowDiskProblem } from '../problems.ts'
-import type { Opened } from '../threads/messages.ts'
+import type { OpenedLogState } from '../threads/messages.ts'
 import { Applier } from './applier.ts'
 import { ClockSkews } from './clock-skews.ts'
-import { ConsensusLink } from './consensus-link.ts'
+import { ConsensusThreadSender } from './consensus-link.ts'
 import { ReplicaHealth } from './health.ts'
 import { AppliedMembership } from './membership.ts'
-import { Proposals } from './proposals.ts'
-import { Reads } from './reads.ts'
+import { ProposalQueue } from './proposals.ts'
+import { LinearizableReadQueue } from './reads.ts'
 import type { ReplicaOptions } from './replica-options.ts'
-import { Snapshots } from './snapshots.ts'
-import { TimeExchange } from './time-exchange.ts'
+import { SnapshotManager } from './snapshots.ts'
+import { ClusterClockSync } from './time-exchange.ts'
 
 /** Lets the components of the apply thread see and change the replica's lifecycle state. */
-export type Lifecycle = {
-  readonly identity: () => Opened['identity']
+export type ReplicaLifecycle = {
+  readonly identity: () => OpenedLogState['identity']
   readonly isLeader: () => boolean
   readonly isServing: () => boolean
   readonly hasEnded: () => boolean
   readonly fail: (error: Error) => void
 }
 
-export type Components<Command, Outcome> = ReturnType<typeof createComponents<Command, Outcome>>
+export type ApplyThreadComponents<Command, Outcome> = ReturnType<typeof createApplyThreadComponents<Command, Outcome>>
 
 /** A member that applies its own removal runs this much longer, so that the client that asked for it gets an answer. */
 const removedExitDelayMs = 1000
 
-export function createComponents<Command, Outcome>(
+export function createApplyThreadComponents<Command, Outcome>(
   options: ReplicaOptions<Command, Outcome>,
-  { identity, isLeader, isServing, hasEnded, fail }: Lifecycle,
+  { identity, isLeader, isServing, hasEnded, fail }: ReplicaLifecycle,
 ) {
   const { machine, codec, pipeline, clock, timers, log, proposalTimeoutMs: timeoutMs } = options
   const { origin } = pipeline
-  const link = new ConsensusLink(pipeline.sender, timers)
+  const link = new ConsensusThreadSender(pipeline.sender, timers)
   const time = createClusterTime(clock)
   const health = new ReplicaHealth({
     ...options,
@@ -58,7 +58,7 @@ export function createComponents<Command, Outcome>(
   const electorate = { self: () => identity().memberId, voters: () => membership.configuration.voters }
   const clockOffsetMs = options.clockReset?.offsetMs ?? (() => 0)
   const skews = new ClockSkews({ clock, nowMs: time.nowMs, ...electorate })
-  const timeExchange = new TimeExchange({
+  const timeExchange = new ClusterClockSync({
     time,
     origin,
     clock,
@@ -69,7 +69,7 @@ export function createComponents<Command, Outcome>(
     send: (request) => link.trySend({ type: 'clock-request', request }),
     onWaiting: () => health.problems.note(noClusterTimeProblem),
   })
-  const proposals = new Proposals<Command, Outcome>({
+  const proposals = new ProposalQueue<Command, Outcome>({
     pipeline,
     codec,
     limits: options.waitingLimits,
@@ -82,7 +82,7 @@ export function createComponents<Command, Outcome>(
     onSlow: () => health.problems.note(membership.members.length === 1 ? slowDiskProblem : {}),
     onFailed: health.noteFailedProposal,
   })
-  const reads = new Reads({
+  const reads = new LinearizableReadQueue({
     link,
     timers,
     monotonicMs: () => clock.monotonicMs(),
@@ -102,7 +102,7 @@ export function createComponents<Command, Outcome>(
       if (isDue && membership.isPublished && membership.members.length > 1) health.hashes.begin(index)
     },
   })
-  const snapshots = new Snapshots({
+  const snapshots = new SnapshotManager({
     machine,
     snapshots: options.snapshots,
     limits: options.snapshotLimits,

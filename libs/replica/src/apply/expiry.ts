@@ -4,7 +4,7 @@
  */
 import type { Timers } from '../timers.ts'
 
-export type ExpiryOptions = {
+export type ExpirySchedulerOptions = {
   readonly nextDeadlineMs: () => number | undefined
   readonly nowMs: () => number
   /** Proposes the command for this time. Calls back when it was applied or has failed. */
@@ -12,7 +12,7 @@ export type ExpiryOptions = {
   readonly timers: Timers
 }
 
-export interface Expiry {
+export interface ExpiryScheduler {
   /** Reschedules the timer. Call it whenever the earliest deadline may have changed. */
   look(): void
   stop(): void
@@ -22,7 +22,12 @@ const cadenceMs = 500
 /** `setTimeout` overflows after about 24 days, so longer waits are split. */
 const timerMsMax = 86_400_000
 
-export function createExpiry({ nextDeadlineMs, nowMs, propose, timers }: ExpiryOptions): Expiry {
+export function createExpiryScheduler({
+  nextDeadlineMs,
+  nowMs,
+  propose,
+  timers,
+}: ExpirySchedulerOptions): ExpiryScheduler {
   let lastMs = Number.NEGATIVE_INFINITY
   let armedForMs: number | undefined
   let cancel: (() => void) | undefined

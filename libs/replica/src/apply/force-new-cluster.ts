@@ -3,27 +3,27 @@
  * may hold acknowledged writes. Then a single entry replaces the membership, so no earlier change can act after it.
  */
 import type { Logger } from '@cluster/prelude'
-import type { ForceMarker } from '../force-marker.ts'
+import type { ForceNewClusterMarker } from '../force-marker.ts'
 import { forkIncarnation } from '../incarnation.ts'
-import { type ForcedChange, toConfigurationChange } from '../member-changes.ts'
-import type { RecoveryRequest } from '../threads/messages.ts'
+import { type ForceNewClusterChange, toConfigurationChange } from '../member-changes.ts'
+import type { ForceNewClusterRequest } from '../threads/messages.ts'
 import type { MembershipView } from '../transport/peers.ts'
 import type { AppliedMembership } from './membership.ts'
 
-export type ForceOptions = {
+export type ForceNewClusterOptions = {
   /** Makes this member the only one, whatever the log says. */
   readonly isForcedNewCluster?: boolean | undefined
   /** The file that makes `isForcedNewCluster` act only once. Without it, the option acts at every start. */
-  readonly forceMarker?: ((owner: string) => ForceMarker) | undefined
+  readonly forceMarker?: ((owner: string) => ForceNewClusterMarker) | undefined
   /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
   readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
   readonly log: Logger
 }
 
 /** Decides whether this start forces a new cluster, and logs why the option is ignored. */
-export function shouldForce(
-  { isForcedNewCluster, log }: ForceOptions,
-  forceMarker: ForceMarker | undefined,
+export function shouldForceNewCluster(
+  { isForcedNewCluster, log }: ForceNewClusterOptions,
+  forceMarker: ForceNewClusterMarker | undefined,
   lastIndex: number,
 ): boolean {
   if (isForcedNewCluster !== true) {
@@ -43,23 +43,23 @@ export function shouldForce(
   return false
 }
 
-export type ForceSteps = {
+export type ForceNewClusterHooks = {
   readonly membership: Pick<AppliedMembership, 'view' | 'members'>
   readonly origin: number
   /** Resolves when the entries that the consensus thread sends in response are applied. */
-  readonly request: (message: RecoveryRequest) => Promise<void>
+  readonly request: (message: ForceNewClusterRequest) => Promise<void>
 }
 
 /** Commits the whole log, then makes this member the only one (`--force-new-cluster`). Call it before Raft starts. */
 export async function forceNewCluster(
-  { beforeForcing, log }: ForceOptions,
-  { membership, origin, request }: ForceSteps,
+  { beforeForcing, log }: ForceNewClusterOptions,
+  { membership, origin, request }: ForceNewClusterHooks,
 ): Promise<void> {
   await beforeForcing?.(membership.view)
   await request({ type: 'commit-tail' })
   const { self, members, removed, incarnation } = membership.view
   const listed = members.map(({ id }) => id)
-  const change: ForcedChange = {
+  const change: ForceNewClusterChange = {
     kind: 'force',
     id: self,
     was: listed.includes(self) ? 'member' : removed.includes(self) ? 'removed' : 'unlisted',

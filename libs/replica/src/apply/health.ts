@@ -3,17 +3,17 @@ import { assert, type Logger, type Meter } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
-import { Problems, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
+import { HealthProblemTracker, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
 import type { ProposalFailure } from '../replica.ts'
-import type { StateContent } from '../state-machine.ts'
-import type { Flush } from '../threads/pipeline-memory.ts'
+import type { HashableState } from '../state-machine.ts'
+import type { LogFlushSample } from '../threads/pipeline-memory.ts'
 import type { Timers } from '../timers.ts'
 import { createDiskSpaceCheck, type DiskSpaceCheckOptions } from './disk-space.ts'
-import { slowSeconds } from './proposals.ts'
-import { StateHashes } from './state-hashes.ts'
+import { slowProposalSeconds } from './proposals.ts'
+import { StateHashChecker } from './state-hashes.ts'
 
 export type ReplicaHealthOptions = DiskSpaceCheckOptions & {
-  readonly content: StateContent | undefined
+  readonly content: HashableState | undefined
   readonly timers: Timers
   readonly log: Logger
   readonly meter: Meter
@@ -27,8 +27,8 @@ const slowFlushSeconds = 0.1
 const divergedExitDelayMs = 1000
 
 export class ReplicaHealth {
-  readonly problems: Problems
-  readonly hashes: StateHashes
+  readonly problems: HealthProblemTracker
+  readonly hashes: StateHashChecker
   readonly metrics: ReplicaMetrics
   /** Whether the disk has space for client writes. */
   readonly hasRoom: () => boolean
@@ -38,8 +38,8 @@ export class ReplicaHealth {
 
   constructor(options: ReplicaHealthOptions) {
     this.#options = options
-    this.problems = new Problems(options.log)
-    this.hashes = new StateHashes(options.content, options.timers)
+    this.problems = new HealthProblemTracker(options.log)
+    this.hashes = new StateHashChecker(options.content, options.timers)
     this.metrics = createReplicaMetrics(options.meter, options.metricsPrefix)
     this.hasRoom = createDiskSpaceCheck(options)
   }
@@ -50,10 +50,10 @@ export class ReplicaHealth {
     return this.hasRoom() ? texts : [...texts, 'the disk is full: writes are refused until there is room']
   }
 
-  readonly noteFlush = ({ seconds, entries }: Flush): void => {
+  readonly noteFlush = ({ seconds, entries }: LogFlushSample): void => {
     this.metrics.flushed(seconds, entries)
     this.#slowFlushesSeconds = seconds > slowFlushSeconds ? this.#slowFlushesSeconds + seconds : 0
-    if (this.#slowFlushesSeconds > slowSeconds) this.problems.note(slowDiskProblem)
+    if (this.#slowFlushesSeconds > slowProposalSeconds) this.problems.note(slowDiskProblem)
   }
 
   readonly noteFailedProposal = (failure: ProposalFailure): void => {

@@ -1,6 +1,6 @@
 /** Checks at start that the data directory belongs to the member that was configured. */
 import type { MemberId } from '@cluster/raft'
-import { foreignData, memberRemovedError, ReplicaError } from '../errors.ts'
+import { foreignDataDirectoryError, memberRemovedError, ReplicaError } from '../errors.ts'
 import type { MembershipView } from '../transport/peers.ts'
 
 export type ExpectedIdentity = {
@@ -13,7 +13,7 @@ export type ExpectedIdentity = {
 }
 
 /** @throws ReplicaError `replica/wrong-identity` */
-export function checkLogOwner(owner: MemberId, { memberId = owner, directory }: ExpectedIdentity): void {
+export function checkLogBelongsToMember(owner: MemberId, { memberId = owner, directory }: ExpectedIdentity): void {
   if (owner === memberId) return
   throw new ReplicaError('replica/wrong-identity', `${directory} belongs to member ${owner}, not to ${memberId}`, {
     hint: 'give each member a directory of its own',
@@ -32,7 +32,7 @@ export function checkRecoveredMembership(
   { configured, directory }: ExpectedIdentity,
 ): void {
   if (removed.includes(self)) throw memberRemovedError()
-  if (raftMembers.length > 0 && !raftMembers.includes(self)) throw foreignData(self, raftMembers)
+  if (raftMembers.length > 0 && !raftMembers.includes(self)) throw foreignDataDirectoryError(self, raftMembers)
   // A backup has an ID that is not in its member list. The application decides how to restore it.
   if (!members.some(({ id }) => id === self)) return
   // Two processes with the same ID could vote twice in one term.

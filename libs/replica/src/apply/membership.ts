@@ -7,29 +7,34 @@ import {
   type MemberId,
   membersOf,
 } from '@cluster/raft'
-import type { SnapshotHead } from '../entry.ts'
+import type { SnapshotMetadata } from '../entry.ts'
 import { NotCommitted } from '../errors.ts'
-import { alone, decodeFounders, type Founder, foundingConfiguration } from '../founding.ts'
-import { incarnationOf } from '../incarnation.ts'
 import {
+  decodeInitialMembers,
+  type InitialMember,
+  initialConfiguration,
+  singleMemberConfiguration,
+} from '../founding.ts'
+import { formatClusterIncarnation } from '../incarnation.ts'
+import {
+  decodeChangeRequest,
   type MembershipChange,
   type MembershipStore,
-  ticketedChangeOf,
   toConfigurationChange,
 } from '../member-changes.ts'
 import { checkMembershipChange, type MembershipPolicy } from '../membership-rules.ts'
-import type { ChangeOptions, ProposalFailure } from '../replica.ts'
-import type { Opened } from '../threads/messages.ts'
+import type { MembershipChangeOptions, ProposalFailure } from '../replica.ts'
+import type { OpenedLogState } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
 import type { MembershipView } from '../transport/peers.ts'
-import type { ConsensusLink } from './consensus-link.ts'
+import type { ConsensusThreadSender } from './consensus-link.ts'
 
 export type AppliedMembershipOptions = {
   readonly store: MembershipStore
-  readonly link: Pick<ConsensusLink, 'send' | 'trySend'>
+  readonly link: Pick<ConsensusThreadSender, 'send' | 'trySend'>
   readonly timers: Pick<Timers, 'after'>
   /** The cluster ID and member ID that are stored in the log. Available once the log is open. */
-  readonly identity: () => Opened['identity']
+  readonly identity: () => OpenedLogState['identity']
   /** This process's random ID, which makes the IDs (tickets) of its membership requests unique. */
   readonly origin: number
   readonly timeoutMs: number
@@ -51,7 +56,7 @@ export class AppliedMembership {
   readonly #waiting = new Map<string, (error: Error | undefined) => void>()
   #lastTicket = 0
   #configuration: Configuration = emptyConfiguration
-  #incarnation: SnapshotHead['incarnation'] = null
+  #incarnation: SnapshotMetadata['incarnation'] = null
   #lastAdditionIndex = 0
   #isRecovered = false
   #silent: readonly MemberId[] = []
@@ -67,7 +72,7 @@ export class AppliedMembership {
   }
 
   /** The fields that a snapshot stores for `restore`. */
-  get snapshotFields(): Pick<SnapshotHead, 'configuration' | 'incarnation'> {
+  get snapshotFields(): Pick<SnapshotMetadata, 'configuration' | 'incarnation'> {
     return { configuration: this.#configuration, incarnation: this.#incarnation }
   }
 
@@ -96,8 +101,8 @@ export class AppliedMembership {
 
   /** Applies the bootstrap entry (index 1), which lists the initial members. */
   applyFounding(data: Uint8Array): void {
-    this.#configuration = foundingConfiguration(data, this.#options.identity().memberId)
-    this.#options.store.found(decodeFounders(data))
+    this.#configuration = initialConfiguration(data, this.#options.identity().memberId)
+    this.#options.store.found(decodeInitialMembers(data))
   }
 
   /**
@@ -105,7 +110,7 @@ export class AppliedMembership {
    */
   noteCommand(origin: number, timeMs: number): void {
     if (this.#incarnation !== null) return
-    this.#incarnation = incarnationOf(origin, timeMs)
+    this.#incarnation = formatClusterIncarnation(origin, timeMs)
     this.publish()
   }
 
@@ -113,9 +118,9 @@ export class AppliedMembership {
   applyChange(index: number, data: Uint8Array): void {
     const { store, identity, onRemoved } = this.#options
     const change = decodeChange(data)
-    const requested = ticketedChangeOf(change)
+    const requested = decodeChangeRequest(change)
     if (requested?.change.kind === 'force') {
-      this.#configuration = alone(requested.change.id)
+      this.#configuration = singleMemberConfiguration(requested.change.id)
       this.#incarnation = requested.change.incarnation
       store.change(requested.change, index)
       return
@@ -140,8 +145,8 @@ export class AppliedMembership {
   }
 
   /** Loads the membership from the metadata of a restored snapshot. */
-  restore(head: SnapshotHead | undefined): void {
-    this.#configuration = head?.configuration ?? alone(this.#options.identity().memberId)
+  restore(head: SnapshotMetadata | undefined): void {
+    this.#configuration = head?.configuration ?? singleMemberConfiguration(this.#options.identity().memberId)
     this.#incarnation = head?.incarnation
   }
 
@@ -166,7 +171,7 @@ export class AppliedMembership {
    *
    * @throws NotCommitted, ChangeRefused
    */
-  request(change: MembershipChange, options: ChangeOptions = {}): Promise<void> {
+  request(change: MembershipChange, options: MembershipChangeOptions = {}): Promise<void> {
     const { origin, timers, timeoutMs, nowMs } = this.#options
     this.#lastTicket += 1
     const ticket = `${origin}-${this.#lastTicket}`
@@ -191,7 +196,7 @@ export class AppliedMembership {
   /**
    * Validates and proposes a membership change repeatedly, because the leader may be dead, or busy with another change.
    */
-  #propose(request: ChangeRequest, options: ChangeOptions): void {
+  #propose(request: ChangeRequest, options: MembershipChangeOptions): void {
     const { link, timers, policy, appliedIndex } = this.#options
     const { ticket, change } = request
     const state = { ...this.view, voters: this.#configuration.voters, silent: this.#silent }
@@ -213,7 +218,7 @@ export class AppliedMembership {
     })
   }
 
-  #lists({ id, peerUrls }: Founder): boolean {
+  #lists({ id, peerUrls }: InitialMember): boolean {
     return this.view.members.some((member) => member.id === id && member.peerUrls.join() === peerUrls.join())
   }
 }

@@ -3,27 +3,27 @@
  * queue here while the ring is full, and are withdrawn when they time out or their caller has gone.
  */
 import { assert, describeError, type Logger } from '@cluster/prelude'
-import { entryDataHeadBytes, writeEntryDataHead } from '../entry.ts'
-import type { Caller, ProposalFailure, Settled } from '../replica.ts'
-import type { InPlaceCodec } from '../state-machine.ts'
+import { entryHeaderBytes, writeEntryHeader } from '../entry.ts'
+import type { ProposalCancellation, ProposalFailure, Settled } from '../replica.ts'
+import type { ZeroCopyCommandCodec } from '../state-machine.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
-import { recordKind } from '../threads/records.ts'
-import { withdrawnFlagCount } from '../threads/withdrawn-proposals.ts'
+import { ringRecordKind } from '../threads/records.ts'
+import { cancelledProposalFlagsMax } from '../threads/withdrawn-proposals.ts'
 import type { Timers } from '../timers.ts'
-import { StallDetector } from './stall-detector.ts'
-import { type Waiter, Waiters } from './waiters.ts'
+import { EventLoopStallDetector } from './stall-detector.ts'
+import { type ProposalWaiter, ProposalWaiters } from './waiters.ts'
 
 /** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
-export type WaitingLimits = {
+export type PendingProposalLimits = {
   /** The maximum number of pending proposals: a power of two, at most 65,536. */
   readonly waitingWritesMax: number
   readonly waitingBytesMax: number
 }
 
-export type ProposalsOptions<Command> = {
-  readonly limits: WaitingLimits
+export type ProposalQueueOptions<Command> = {
+  readonly limits: PendingProposalLimits
   readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin' | 'withdrawBefore' | 'withdrawn'>
-  readonly codec: InPlaceCodec<Command>
+  readonly codec: ZeroCopyCommandCodec<Command>
   readonly timers: Timers
   readonly log: Logger
   /** The cluster time: the clock that all members share, in ms since 1970. */
@@ -32,33 +32,33 @@ export type ProposalsOptions<Command> = {
   readonly entryBytesMax: number
   /** How long a proposal waits for its commit before it fails. */
   readonly timeoutMs: number
-  /** Called repeatedly while a proposal has waited for more than `slowSeconds`. */
+  /** Called repeatedly while a proposal has waited for more than `slowProposalSeconds`. */
   readonly onSlow: () => void
   /** Called for each proposal that is refused before it reaches the log. */
   readonly onFailed: (failure: ProposalFailure) => void
 }
 
-export const slowSeconds = 1
+export const slowProposalSeconds = 1
 const sweepMs = 100
 /**
  * After the event loop was blocked, proposals wait this long, so that clients that hung up meanwhile are noticed first.
  */
 const holdMs = 20
 
-export class Proposals<Command, Outcome> {
-  readonly #options: ProposalsOptions<Command>
-  readonly #waiters: Waiters<Command, Outcome>
+export class ProposalQueue<Command, Outcome> {
+  readonly #options: ProposalQueueOptions<Command>
+  readonly #waiters: ProposalWaiters<Command, Outcome>
   /** The sequence number of the first proposal that is not yet in the ring buffer to the consensus thread. */
   #unwritten = 0
   #writtenBytes = 0
-  readonly #stalls = new StallDetector()
+  readonly #stalls = new EventLoopStallDetector()
   #isHolding = false
   #cancelSweep: (() => void) | undefined
 
-  constructor(options: ProposalsOptions<Command>) {
-    assert(options.limits.waitingWritesMax <= withdrawnFlagCount, 'each pending proposal has its own flag')
+  constructor(options: ProposalQueueOptions<Command>) {
+    assert(options.limits.waitingWritesMax <= cancelledProposalFlagsMax, 'each pending proposal has its own flag')
     this.#options = options
-    this.#waiters = new Waiters(options.limits.waitingWritesMax, options.limits.waitingBytesMax, (error) =>
+    this.#waiters = new ProposalWaiters(options.limits.waitingWritesMax, options.limits.waitingBytesMax, (error) =>
       options.log.error('a caller failed on the result of its write', {
         reason: describeError(error).join('; '),
       }),
@@ -71,7 +71,7 @@ export class Proposals<Command, Outcome> {
   }
 
   /** Queues a command. The caller must call `publish` in this event loop turn or the next. */
-  add(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
+  add(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
     const isSignal = caller !== undefined && 'aborted' in caller
     if (this.#waiters.isFull || (isSignal && caller.aborted)) {
       this.refuse(settle, this.#waiters.isFull ? 'too-many' : 'aborted')
@@ -111,7 +111,7 @@ export class Proposals<Command, Outcome> {
   }
 
   /** Removes a committed proposal from the pending queue, and returns its command and callback. */
-  take(number: number): Waiter<Command, Outcome> {
+  take(number: number): ProposalWaiter<Command, Outcome> {
     const waiter = this.#waiters.take(number)
     assert(waiter !== undefined, 'what is committed was proposed')
     return waiter
@@ -133,7 +133,7 @@ export class Proposals<Command, Outcome> {
   }
 
   /** Passes the result to a proposal's callback, unless that has been called already. */
-  tell(waiter: Waiter<Command, Outcome>, settled: Settled<Outcome>): void {
+  tell(waiter: ProposalWaiter<Command, Outcome>, settled: Settled<Outcome>): void {
     this.#waiters.tell(waiter, settled)
   }
 
@@ -153,7 +153,7 @@ export class Proposals<Command, Outcome> {
   }
 
   /** Cancels the proposal when the signal fires, and only then notifies its caller. */
-  #withdrawOnAbort(number: number, waiter: Waiter<Command, Outcome>, signal: AbortSignal): void {
+  #withdrawOnAbort(number: number, waiter: ProposalWaiter<Command, Outcome>, signal: AbortSignal): void {
     const { settle } = waiter
     const onAbort = (): void => {
       this.#options.pipeline.withdrawn.add(number)
@@ -198,7 +198,7 @@ export class Proposals<Command, Outcome> {
     assert(waiter !== undefined, 'what is not in the log yet is still waited for')
     let failure: ProposalFailure | undefined
     try {
-      const sizeMax = entryDataHeadBytes + codec.encodedSizeMax(waiter.command)
+      const sizeMax = entryHeaderBytes + codec.encodedSizeMax(waiter.command)
       assert(sizeMax > 0, 'what is written has a size')
       if (sizeMax > entryBytesMax) failure = 'too-large'
       else if (!this.#write(number, waiter, sizeMax)) return false
@@ -215,23 +215,23 @@ export class Proposals<Command, Outcome> {
     return true
   }
 
-  #write(number: number, { command, timeMs }: Waiter<Command, Outcome>, sizeMax: number): boolean {
+  #write(number: number, { command, timeMs }: ProposalWaiter<Command, Outcome>, sizeMax: number): boolean {
     const { codec, pipeline } = this.#options
     const { proposals, sender, origin } = pipeline
     if (sender.isBusy && !sender.resume()) return false
     if (sizeMax > proposals.recordSizeBytesMax) {
       const data = new Uint8Array(sizeMax)
-      writeEntryDataHead(new DataView(data.buffer), 0, origin, number, timeMs)
-      const end = codec.encode(command, data, entryDataHeadBytes)
+      writeEntryHeader(new DataView(data.buffer), 0, origin, number, timeMs)
+      const end = codec.encode(command, data, entryHeaderBytes)
       this.#writtenBytes += end
-      return sender.send(recordKind.proposal, data.subarray(0, end))
+      return sender.send(ringRecordKind.proposal, data.subarray(0, end))
     }
     const offset = proposals.reserve(sizeMax)
     if (offset === -1) return false
-    writeEntryDataHead(proposals.view, offset, origin, number, timeMs)
-    const end = codec.encode(command, proposals.bytes, offset + entryDataHeadBytes)
+    writeEntryHeader(proposals.view, offset, origin, number, timeMs)
+    const end = codec.encode(command, proposals.bytes, offset + entryHeaderBytes)
     this.#writtenBytes += end - offset
-    proposals.commit(end - offset, recordKind.proposal, 0)
+    proposals.commit(end - offset, ringRecordKind.proposal, 0)
     return true
   }
 
@@ -248,7 +248,7 @@ export class Proposals<Command, Outcome> {
       this.#withdrawGone(nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return
-      if (nowMs() - oldestTimeMs > slowSeconds * 1000) onSlow()
+      if (nowMs() - oldestTimeMs > slowProposalSeconds * 1000) onSlow()
       this.#sweepLater()
     })
   }

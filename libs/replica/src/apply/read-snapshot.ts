@@ -1,5 +1,5 @@
 /** Restores a state machine from a snapshot, one part per turn of the event loop. */
-import { decodeSnapshotHead, type SnapshotHead } from '../entry.ts'
+import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
@@ -19,12 +19,12 @@ export type ReadSnapshotOptions = {
 export async function readSnapshot(
   at: LogPosition,
   { snapshots, machine, timers }: ReadSnapshotOptions,
-): Promise<SnapshotHead | undefined> {
-  let head: SnapshotHead | undefined
+): Promise<SnapshotMetadata | undefined> {
+  let head: SnapshotMetadata | undefined
   async function* partsBehindHead(): AsyncIterable<Uint8Array> {
     for await (const part of snapshots.read(at, { verify: 'along' })) {
       if (head === undefined) {
-        head = decodeSnapshotHead(part)
+        head = decodeSnapshotMetadata(part)
         continue
       }
       yield part

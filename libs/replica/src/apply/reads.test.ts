@@ -1,11 +1,11 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { Reads } from './reads.ts'
+import { LinearizableReadQueue } from './reads.ts'
 
 function open() {
   const state = { rounds: 0, nowMs: 0, timer: (): void => undefined }
   const answers: string[] = []
-  const reads = new Reads({
+  const reads = new LinearizableReadQueue({
     link: { send: () => void state.rounds++ },
     timers: {
       after: (_, callback) => {

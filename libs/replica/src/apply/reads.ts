@@ -3,12 +3,12 @@
  * time. Reads that arrive meanwhile share the next round, because the current one may have started before they did.
  */
 import { describeError, type Logger } from '@cluster/prelude'
-import type { ProposalFailure, ReadCallback } from '../replica.ts'
+import type { ProposalFailure, ReadIndexCallback } from '../replica.ts'
 import type { Timers } from '../timers.ts'
-import type { ConsensusLink } from './consensus-link.ts'
+import type { ConsensusThreadSender } from './consensus-link.ts'
 
-export type ReadsOptions = {
-  readonly link: Pick<ConsensusLink, 'send'>
+export type LinearizableReadOptions = {
+  readonly link: Pick<ConsensusThreadSender, 'send'>
   readonly timers: Pick<Timers, 'after'>
   readonly monotonicMs: () => number
   readonly log: Logger
@@ -17,18 +17,18 @@ export type ReadsOptions = {
   readonly countMax: number
 }
 
-type Read = { readonly startMs: number; readonly settle: ReadCallback }
+type Read = { readonly startMs: number; readonly settle: ReadIndexCallback }
 
 const sweepMs = 500
 
-export class Reads {
-  readonly #options: ReadsOptions
+export class LinearizableReadQueue {
+  readonly #options: LinearizableReadOptions
   /** The reads of the round in flight. Undefined if there is no round; empty if all its reads have timed out. */
   #current: Read[] | undefined
   #next: Read[] = []
   #cancelSweep: (() => void) | undefined
 
-  constructor(options: ReadsOptions) {
+  constructor(options: LinearizableReadOptions) {
     this.#options = options
   }
 
@@ -36,7 +36,7 @@ export class Reads {
     return (this.#current?.length ?? 0) + this.#next.length
   }
 
-  add(settle: ReadCallback): void {
+  add(settle: ReadIndexCallback): void {
     const { countMax, monotonicMs, timers } = this.#options
     if (this.count >= countMax) {
       settle('too-many')

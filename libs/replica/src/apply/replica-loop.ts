@@ -4,17 +4,28 @@
  */
 import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
-import { exclusionError } from '../errors.ts'
-import type { ForceMarker } from '../force-marker.ts'
+import { rejectedByPeersError } from '../errors.ts'
+import type { ForceNewClusterMarker } from '../force-marker.ts'
 import type { MembershipChange } from '../member-changes.ts'
-import { clockProblems } from '../problems.ts'
-import type { Caller, ChangeOptions, ReadCallback, ReplicaStatus, Settled } from '../replica.ts'
-import type { ConsensusToApply, LogPosition, Opened, RecoveryRequest } from '../threads/messages.ts'
-import { recordKind } from '../threads/records.ts'
-import { type Components, createComponents } from './components.ts'
-import { createExpiry, type Expiry } from './expiry.ts'
-import { forceNewCluster, shouldForce } from './force-new-cluster.ts'
-import { checkLogOwner, checkRecoveredMembership } from './identity.ts'
+import { findClockSkewProblems } from '../problems.ts'
+import type {
+  MembershipChangeOptions,
+  ProposalCancellation,
+  ReadIndexCallback,
+  ReplicaStatus,
+  Settled,
+} from '../replica.ts'
+import type {
+  ConsensusToApplyMessage,
+  ForceNewClusterRequest,
+  LogPosition,
+  OpenedLogState,
+} from '../threads/messages.ts'
+import { ringRecordKind } from '../threads/records.ts'
+import { type ApplyThreadComponents, createApplyThreadComponents } from './components.ts'
+import { createExpiryScheduler, type ExpiryScheduler } from './expiry.ts'
+import { forceNewCluster, shouldForceNewCluster } from './force-new-cluster.ts'
+import { checkLogBelongsToMember, checkRecoveredMembership } from './identity.ts'
 import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 
 /** After this long the loop yields to the application's other work. */
@@ -44,12 +55,12 @@ type Leadership = { readonly role?: Role; readonly sinceMs: number; readonly fol
 
 class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> {
   readonly #options: ReplicaOptions<Command, Outcome>
-  readonly #parts: Components<Command, Outcome>
-  readonly #expiry: Expiry | undefined
+  readonly #parts: ApplyThreadComponents<Command, Outcome>
+  readonly #expiry: ExpiryScheduler | undefined
   readonly #startup: Startup<RunningReplica<Command, Outcome>>
   readonly #startedMs: number
   #state: 'starting' | 'serving' | 'closing' | 'closed' | 'failed' = 'starting'
-  #opened: Opened | undefined
+  #opened: OpenedLogState | undefined
   #leadership: Leadership = { sinceMs: 0, followers: {} }
   /** The index that `onApplied` was last called with. */
   #announcedIndex = 0
@@ -67,7 +78,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#options = options
     this.#startup = startup
     this.#startedMs = options.clock.nowMs()
-    this.#parts = createComponents(options, {
+    this.#parts = createApplyThreadComponents(options, {
       identity: () => this.opened.identity,
       isLeader: () => this.#isLeader,
       isServing: () => this.#state === 'serving',
@@ -77,7 +88,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     const { deadlines } = options.machine
     this.#expiry =
       deadlines &&
-      createExpiry({
+      createExpiryScheduler({
         // Only the leader decides what has expired. Followers learn it from the log.
         nextDeadlineMs: () => (this.#isLeader ? deadlines.nextMs() : undefined),
         nowMs: () => this.nowMs(),
@@ -106,7 +117,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#parts.applier.term
   }
 
-  get opened(): Opened {
+  get opened(): OpenedLogState {
     assert(this.#opened !== undefined, 'a replica is handed out after its log was opened')
     return this.#opened
   }
@@ -157,7 +168,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#parts.skews.majorityMs
   }
 
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
+  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
     const { proposals, health } = this.#parts
     if (this.#state !== 'serving') proposals.refuse(settle, 'stopped')
     else if (!health.hasRoom() && this.#options.machine.takesRoom?.(command) !== false)
@@ -165,7 +176,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     else this.#submit(command, settle, caller)
   }
 
-  readIndex(settle: ReadCallback): void {
+  readIndex(settle: ReadIndexCallback): void {
     if (this.#state !== 'serving') {
       settle('stopped')
       return
@@ -174,7 +185,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#scheduleTurn()
   }
 
-  changeMembers(change: MembershipChange, options?: ChangeOptions): Promise<void> {
+  changeMembers(change: MembershipChange, options?: MembershipChangeOptions): Promise<void> {
     return this.#parts.membership
       .request(change, options)
       .catch((error: Error) => Promise.reject(this.#explained(error)))
@@ -203,7 +214,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     await pipeline.end()
   }
 
-  #submit(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: Caller): void {
+  #submit(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
     if (this.#state === 'failed') {
       this.#parts.proposals.refuse(settle, 'stopped')
       return
@@ -250,8 +261,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     let isLate = false
     while (!isLate && !this.#isRestoring && committed.next()) {
       try {
-        if (committed.kind === recordKind.ownRun) applier.applyOwnRun(committed)
-        else if (committed.kind === recordKind.entry) applier.applyEntry(committed)
+        if (committed.kind === ringRecordKind.ownRun) applier.applyOwnRun(committed)
+        else if (committed.kind === ringRecordKind.entry) applier.applyEntry(committed)
         else this.#onMessage(committed.message())
       } catch (error) {
         // After an exception the state machine no longer matches the log, so it must not continue.
@@ -282,7 +293,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (this.#isIdle && this.#closeWait?.until === 'idle') this.#closeWait.resolve()
   }
 
-  #onMessage(message: ConsensusToApply): void {
+  #onMessage(message: ConsensusToApplyMessage): void {
     const { health, link, membership, proposals, snapshots, timeExchange } = this.#parts
     switch (message.type) {
       case 'opened':
@@ -302,7 +313,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         this.#parts.reads.onReady()
         return
       case 'excluded':
-        throw exclusionError(message.why, this.opened.identity.memberId, this.#options.directory)
+        throw rejectedByPeersError(message.why, this.opened.identity.memberId, this.#options.directory)
       case 'findings':
         health.problems.note(message.findings)
         return
@@ -345,22 +356,22 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     }
   }
 
-  #onOpened(opened: Opened): void {
+  #onOpened(opened: OpenedLogState): void {
     this.#opened = opened
-    checkLogOwner(opened.identity.memberId, this.#options)
+    checkLogBelongsToMember(opened.identity.memberId, this.#options)
     for (const warning of opened.warnings) this.#options.log.warn('log repaired', { repair: warning })
     if (opened.snapshot === undefined) this.#parts.snapshots.resumeAfter({ index: 0, term: 0 })
     else this.#restore(opened.snapshot)
   }
 
-  get #forceMarker(): ForceMarker | undefined {
+  get #forceMarker(): ForceNewClusterMarker | undefined {
     const { memberId, extra } = this.opened.identity
     return this.#options.forceMarker?.(`${memberId} ${extra}`)
   }
 
   #onRecovered(lastIndex: number): void {
     const { membership } = this.#parts
-    if (shouldForce(this.#options, this.#forceMarker, lastIndex)) {
+    if (shouldForceNewCluster(this.#options, this.#forceMarker, lastIndex)) {
       this.#forceNewCluster().catch((error: unknown) => this.#fail(toError(error)))
       return
     }
@@ -371,7 +382,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** Raft does not start before `finishRecovery`. */
   async #forceNewCluster(): Promise<void> {
     const { link, membership } = this.#parts
-    const request = (message: RecoveryRequest): Promise<void> =>
+    const request = (message: ForceNewClusterRequest): Promise<void> =>
       new Promise((resolve) => {
         this.#onRecoveredAgain = resolve
         link.send(message)
@@ -461,7 +472,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       proposals.tick()
       timeExchange.ask()
       this.#shareTime()
-      health.problems.note(clockProblems(skews, this.clockOffsetMs(), clockReset?.hint))
+      health.problems.note(findClockSkewProblems(skews, this.clockOffsetMs(), clockReset?.hint))
     }
     this.#scheduleHousekeeping()
     if (!membership.isPublished) return

@@ -3,37 +3,37 @@ import type { Clock, Logger, Meter } from '@cluster/prelude'
 import type { MembershipStore } from '../member-changes.ts'
 import type { MembershipPolicy } from '../membership-rules.ts'
 import type { ReplicaPort } from '../replica.ts'
-import type { InPlaceCodec, StateMachine } from '../state-machine.ts'
-import type { Opened } from '../threads/messages.ts'
+import type { StateMachine, ZeroCopyCommandCodec } from '../state-machine.ts'
+import type { OpenedLogState } from '../threads/messages.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
-import type { ForceOptions } from './force-new-cluster.ts'
+import type { ForceNewClusterOptions } from './force-new-cluster.ts'
 import type { ExpectedIdentity } from './identity.ts'
-import type { WaitingLimits } from './proposals.ts'
+import type { PendingProposalLimits } from './proposals.ts'
 import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
 
 /**
  * Lets an application correct a wrong cluster time. The cluster time itself never jumps, so deadlines and entries stay
  * valid. Instead, the replicated state records how far it is from the true time.
  */
-export type ClockReset = {
+export type ClockOffsetCorrection = {
   /** The clock correction that the last reset stored, as of the last applied entry; 0 if there is none. */
   readonly offsetMs: () => number
   /** The hint that tells the operator how to reset a wrong cluster clock. */
   readonly hint: string
 }
 
-type StartOptions = ExpectedIdentity & ForceOptions
+type StartOptions = ExpectedIdentity & ForceNewClusterOptions
 
 export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly machine: StateMachine<Command, Outcome>
-  readonly codec: InPlaceCodec<Command>
+  readonly codec: ZeroCopyCommandCodec<Command>
   readonly membership: MembershipStore
   readonly membershipPolicy?: MembershipPolicy | undefined
   readonly pipeline: Pipeline
   readonly snapshots: SnapshotFiles
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-  readonly clockReset?: ClockReset | undefined
+  readonly clockReset?: ClockOffsetCorrection | undefined
   readonly timers: Timers
   readonly log: Logger
   readonly meter: Meter
@@ -42,7 +42,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   /** Called once a second, so that the application can update its own gauges. */
   readonly measure?: () => void
   readonly snapshotLimits: SnapshotLimits
-  readonly waitingLimits: WaitingLimits
+  readonly waitingLimits: PendingProposalLimits
   /** The size limit of an entry's data. It must be smaller than a log segment. */
   readonly entryBytesMax: number
   /** Aborts the start. */
@@ -63,7 +63,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
 
 export interface RunningReplica<Command, Outcome> extends ReplicaPort<Command, Outcome> {
   /** The state of the log when it was opened. */
-  readonly opened: Opened
+  readonly opened: OpenedLogState
   /** Takes a snapshot now. */
   readonly snapshot: () => Promise<void>
   /** Refuses new proposals, waits up to `graceMs` for pending ones, then closes the log and ends the pipeline. */

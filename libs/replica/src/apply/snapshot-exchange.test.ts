@@ -1,7 +1,7 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { encodeSnapshotHead } from '../entry.ts'
-import { alone } from '../founding.ts'
+import { encodeSnapshotMetadata } from '../entry.ts'
+import { singleMemberConfiguration } from '../founding.ts'
 import type { SnapshotPart } from '../transport/peers.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import type { SnapshotFiles } from './snapshotter.ts'
@@ -63,7 +63,12 @@ it('closes although the unfinished file of an incoming snapshot cannot be remove
     askFor: () => undefined,
     stored: () => undefined,
   })
-  const data = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: 0, configuration: alone('a1') })
+  const data = encodeSnapshotMetadata({
+    formatVersion: 1,
+    ...at,
+    timeMs: 0,
+    configuration: singleMemberConfiguration('a1'),
+  })
   exchange.receive({ member: 'a1', number: 0, ...at, isLast: false, data })
   await exchange.close()
   expect(warnings).toEqual(['an unfinished snapshot cannot be removed'])
@@ -91,7 +96,12 @@ it.each(['write', 'commit'])(
   'begins again when the disk has refused a %s, once that part comes again',
   async (refused) => {
     const at = { index: 5, term: 1 }
-    const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: 0, configuration: alone('a1') })
+    const head = encodeSnapshotMetadata({
+      formatVersion: 1,
+      ...at,
+      timeMs: 0,
+      configuration: singleMemberConfiguration('a1'),
+    })
     const done: (number | string)[] = []
     let files = 0
     const use = async (what: string): Promise<void> => {

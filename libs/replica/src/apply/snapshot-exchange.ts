@@ -4,8 +4,8 @@
  */
 import { describeError, type Logger } from '@cluster/prelude'
 import type { Configuration, MemberId } from '@cluster/raft'
-import { decodeSnapshotHead, encodeSnapshotHead } from '../entry.ts'
-import { alone } from '../founding.ts'
+import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../entry.ts'
+import { singleMemberConfiguration } from '../founding.ts'
 import type { LogPosition, StoredSnapshot } from '../threads/messages.ts'
 import type { SnapshotPart, SnapshotRequest } from '../transport/peers.ts'
 import type { SnapshotFiles } from './snapshotter.ts'
@@ -160,13 +160,13 @@ export class SnapshotExchange {
 
   async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#discardIncoming()
-    const head = decodeSnapshotHead(firstPart)
+    const head = decodeSnapshotMetadata(firstPart)
     // Snapshot metadata without a configuration means that its writer was the only member. The sender's ID is filled
     // in,
     // or the receiver would take itself for the only member.
-    const configuration = head.configuration ?? alone(member)
+    const configuration = head.configuration ?? singleMemberConfiguration(member)
     const writer = await this.#options.snapshots.create(at)
     this.#incoming = { at, writer, configuration, expected: 0 }
-    await writer.write(encodeSnapshotHead({ ...head, configuration }))
+    await writer.write(encodeSnapshotMetadata({ ...head, configuration }))
   }
 }

@@ -1,16 +1,16 @@
 /** The apply thread's work with snapshots: restores them, writes them periodically, and exchanges them with other members. */
 import { assert } from '@cluster/prelude'
-import type { SnapshotHead } from '../entry.ts'
+import type { SnapshotMetadata } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { LogPosition } from '../threads/messages.ts'
-import type { ConsensusLink } from './consensus-link.ts'
+import type { ConsensusThreadSender } from './consensus-link.ts'
 import { readSnapshot } from './read-snapshot.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import { createSnapshotter, type Snapshotter, type SnapshotterOptions } from './snapshotter.ts'
 
-export type SnapshotsOptions = Omit<SnapshotterOptions, 'machine' | 'release'> & {
+export type SnapshotManagerOptions = Omit<SnapshotterOptions, 'machine' | 'release'> & {
   readonly machine: Pick<StateMachine<never, unknown>, 'snapshot' | 'restore'>
-  readonly link: Pick<ConsensusLink, 'send' | 'trySend'>
+  readonly link: Pick<ConsensusThreadSender, 'send' | 'trySend'>
   readonly appliedIndex: () => number
   /** A snapshot for another member must contain at least this entry. */
   readonly minimumIndex: () => number
@@ -20,12 +20,12 @@ export type SnapshotsOptions = Omit<SnapshotterOptions, 'machine' | 'release'> &
 
 const pollMs = 10
 
-export class Snapshots {
+export class SnapshotManager {
   readonly exchange: SnapshotExchange
-  readonly #options: SnapshotsOptions
+  readonly #options: SnapshotManagerOptions
   #snapshotter: Snapshotter | undefined
 
-  constructor(options: SnapshotsOptions) {
+  constructor(options: SnapshotManagerOptions) {
     const { snapshots, log, link, minimumIndex } = options
     this.#options = options
     this.exchange = new SnapshotExchange({
@@ -39,7 +39,7 @@ export class Snapshots {
   }
 
   /** Replaces the state machine's state. No snapshot is written until `resumeAfter` is called. */
-  async restore(at: LogPosition): Promise<SnapshotHead | undefined> {
+  async restore(at: LogPosition): Promise<SnapshotMetadata | undefined> {
     const { clock, log } = this.#options
     void this.#snapshotter?.close()
     const startMs = clock.monotonicMs()

@@ -8,7 +8,7 @@
  */
 
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
-import { encodeSnapshotHead, type SnapshotHead } from '../entry.ts'
+import { encodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { LogPosition } from '../threads/messages.ts'
 import type { Timers } from '../timers.ts'
@@ -38,7 +38,7 @@ export type SnapshotLimits = {
  * Fills in the default limits. A small `entryCount` disables the pause between snapshots, which would otherwise
  * override it.
  */
-export function fullSnapshotLimits({
+export function applySnapshotLimitDefaults({
   entryCount = 10_000,
   logBytes = 256 * 1024 * 1024,
   restMs = entryCount < 10_000 ? 0 : 10_000,
@@ -57,7 +57,7 @@ export type SnapshotterOptions = {
   /** The cluster time: the clock that all members share, in ms since 1970. */
   readonly nowMs: () => number
   /** The membership to store in a snapshot, as of the last applied entry. */
-  readonly membership: () => Pick<SnapshotHead, 'configuration' | 'incarnation'>
+  readonly membership: () => Pick<SnapshotMetadata, 'configuration' | 'incarnation'>
   /** Called when a snapshot is durable. The log may then drop the entries up to `keepAfterIndex`. */
   readonly release: (snapshot: LogPosition, keepAfterIndex: number) => void
   readonly measured: (outcome: 'written' | 'failed', seconds: number) => void
@@ -99,7 +99,7 @@ export function createSnapshotter(last: LogPosition, options: SnapshotterOptions
     // The first chunk is read before any `await`, so the snapshot shows the state exactly at entry `at`.
     const parts = machine.snapshot()[Symbol.iterator]()
     const first = parts.next()
-    const head = encodeSnapshotHead({ formatVersion: 1, ...at, timeMs: nowMs(), ...membership() })
+    const head = encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs(), ...membership() })
     try {
       const writer = await snapshots.create(at)
       try {

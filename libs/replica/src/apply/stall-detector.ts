@@ -5,7 +5,7 @@ const tickGapMsMax = 2000
 /** The requests that arrived during a stall are read within this time. */
 const backlogMs = 1000
 
-export class StallDetector {
+export class EventLoopStallDetector {
   #tickDueMs = Number.POSITIVE_INFINITY
   #backlogEndMs = Number.NEGATIVE_INFINITY
 

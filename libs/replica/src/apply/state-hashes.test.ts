@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest'
-import { StateHashes } from './state-hashes.ts'
+import { StateHashChecker } from './state-hashes.ts'
 
 const voters = ['a', 'b', 'c']
 
-function hashed(state: string, { index = 7, version = 1 } = {}): StateHashes {
+function hashed(state: string, { index = 7, version = 1 } = {}): StateHashChecker {
   const parts = () => [...state].map((letter) => Buffer.from(letter))
-  const hashes = new StateHashes({ version, parts }, { nextTurn: (callback) => callback() })
+  const hashes = new StateHashChecker({ version, parts }, { nextTurn: (callback) => callback() })
   hashes.begin(index)
   return hashes
 }
 
 /** Member a, when it has heard the others. */
-function among(a: StateHashes, others: Readonly<Record<string, StateHashes>>) {
+function among(a: StateHashChecker, others: Readonly<Record<string, StateHashChecker>>) {
   for (const [member, { own }] of Object.entries(others)) if (own !== undefined) a.hear(member, own)
   return [Object.values(a.compare('a', voters)).join(), a.comparedIndex]
 }

@@ -9,14 +9,14 @@ import { crc32 } from 'node:zlib'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import type { ProblemsByTopic } from '../problems.ts'
-import type { StateContent } from '../state-machine.ts'
+import type { HashableState } from '../state-machine.ts'
 import type { Timers } from '../timers.ts'
 import type { StateHash } from '../transport/peers.ts'
 
 const periodMs = 5 * 60_000
 
-export class StateHashes {
-  readonly #content: StateContent | undefined
+export class StateHashChecker {
+  readonly #content: HashableState | undefined
   readonly #timers: Pick<Timers, 'nextTurn'>
   readonly #heard = new Map<MemberId, StateHash>()
   #own: StateHash | undefined
@@ -24,7 +24,7 @@ export class StateHashes {
   #nextPeriodMs = 0
   #comparedIndex = 0
 
-  constructor(content: StateContent | undefined, timers: Pick<Timers, 'nextTurn'>) {
+  constructor(content: HashableState | undefined, timers: Pick<Timers, 'nextTurn'>) {
     this.#content = content
     this.#timers = timers
   }

@@ -10,7 +10,7 @@ import { majorityClock } from '../majority-clock.ts'
 import type { Timers } from '../timers.ts'
 import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 
-export type TimeExchangeOptions = {
+export type ClusterClockSyncOptions = {
   readonly time: ClusterTime
   /** Identifies this process, so that answers to an earlier run are ignored. */
   readonly origin: number
@@ -36,8 +36,8 @@ const asksOfLeader = 3
 const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
-export class TimeExchange {
-  readonly #options: TimeExchangeOptions
+export class ClusterClockSync {
+  readonly #options: ClusterClockSyncOptions
   #start: { readonly answerMsMax: number; readonly onKnown: () => void } | undefined
   #isKnown = false
   #asks = 0
@@ -45,7 +45,7 @@ export class TimeExchange {
   readonly #wallClocks = new Map<MemberId, number>()
   #cancel: (() => void) | undefined
 
-  constructor(options: TimeExchangeOptions) {
+  constructor(options: ClusterClockSyncOptions) {
     this.#options = options
   }
 

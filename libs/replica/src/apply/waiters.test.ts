@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { Waiters } from './waiters.ts'
+import { ProposalWaiters } from './waiters.ts'
 
 const ignore = (): void => undefined
 const command = 'anything'
 
 describe('writes that wait', () => {
   it('are bounded by what their values take, too, however they end', () => {
-    const waiters = new Waiters(16, 1000, ignore)
+    const waiters = new ProposalWaiters(16, 1000, ignore)
     const add = (valueBytes: number): void => waiters.add({ command, timeMs: 0, valueBytes, settle: ignore })
     add(999)
     expect(waiters.isFull).toBe(false)

@@ -4,7 +4,7 @@
  */
 import type { ProposalFailure, Settled } from '../replica.ts'
 
-export type Waiter<Command, Outcome> = {
+export type ProposalWaiter<Command, Outcome> = {
   readonly command: Command
   /** The cluster time at which the command was proposed. */
   readonly timeMs: number
@@ -16,8 +16,8 @@ export type Waiter<Command, Outcome> = {
   settle: ((settled: Settled<Outcome>) => void) | undefined
 }
 
-export class Waiters<Command, Outcome> {
-  readonly #slots: (Waiter<Command, Outcome> | undefined)[]
+export class ProposalWaiters<Command, Outcome> {
+  readonly #slots: (ProposalWaiter<Command, Outcome> | undefined)[]
   readonly #mask: number
   readonly #valueBytesMax: number
   readonly #onThrow: (error: unknown) => void
@@ -33,7 +33,7 @@ export class Waiters<Command, Outcome> {
   constructor(countMax: number, valueBytesMax: number, onThrow: (error: unknown) => void) {
     this.#valueBytesMax = valueBytesMax
     this.#onThrow = onThrow
-    this.#slots = new Array<Waiter<Command, Outcome> | undefined>(countMax).fill(undefined)
+    this.#slots = new Array<ProposalWaiter<Command, Outcome> | undefined>(countMax).fill(undefined)
     this.#mask = countMax - 1
   }
 
@@ -51,18 +51,18 @@ export class Waiters<Command, Outcome> {
   }
 
   /** Adds a pending proposal. Must not be called when the queue is full. */
-  add(waiter: Waiter<Command, Outcome>): void {
+  add(waiter: ProposalWaiter<Command, Outcome>): void {
     this.#slots[this.#next & this.#mask] = waiter
     this.#valueBytes += waiter.valueBytes
     this.#next = (this.#next + 1) >>> 0
   }
 
-  at(number: number): Waiter<Command, Outcome> | undefined {
+  at(number: number): ProposalWaiter<Command, Outcome> | undefined {
     return this.#slots[number & this.#mask]
   }
 
   /** Removes and returns the waiter of a committed proposal. Older proposals are no longer tracked, and fail. */
-  take(number: number): Waiter<Command, Outcome> | undefined {
+  take(number: number): ProposalWaiter<Command, Outcome> | undefined {
     while (this.#oldest !== number && this.count > 0) this.#drop('timeout-leader-lost')
     const waiter = this.#clear(number)
     this.#oldest = (this.#oldest + 1) >>> 0
@@ -78,7 +78,7 @@ export class Waiters<Command, Outcome> {
   }
 
   /** Calls a waiter's callback, at most once. An exception goes to `onThrow`. */
-  tell(waiter: Waiter<Command, Outcome> | undefined, settled: Settled<Outcome>): void {
+  tell(waiter: ProposalWaiter<Command, Outcome> | undefined, settled: Settled<Outcome>): void {
     const settle = waiter?.settle
     if (waiter === undefined || settle === undefined) return
     waiter.settle = undefined
@@ -89,7 +89,7 @@ export class Waiters<Command, Outcome> {
     }
   }
 
-  #clear(number: number): Waiter<Command, Outcome> | undefined {
+  #clear(number: number): ProposalWaiter<Command, Outcome> | undefined {
     const slot = number & this.#mask
     const waiter = this.#slots[slot]
     this.#slots[slot] = undefined

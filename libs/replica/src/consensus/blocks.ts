@@ -5,7 +5,7 @@
  */
 const blockBytes = 256 * 1024
 
-export class Blocks {
+export class ByteArena {
   #block = new Uint8Array(0)
   #at = 0
 

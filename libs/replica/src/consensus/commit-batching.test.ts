@@ -1,6 +1,6 @@
 import type { Message } from '@cluster/raft'
 import { describe, expect, it } from 'vitest'
-import { CommitBatching } from './commit-batching.ts'
+import { CommitIndexBatcher } from './commit-batching.ts'
 
 /** A leader that writes one entry after the other. `sent` has the appends as `previous index + entries @ commit`. */
 function createLeader() {
@@ -10,7 +10,7 @@ function createLeader() {
     if (message.type === 'append-entries')
       sent.push(`${message.previousIndex}+${message.entries.length}@${message.commit}`)
   }
-  const batching = new CommitBatching(record, () => clock.nowMs)
+  const batching = new CommitIndexBatcher(record, () => clock.nowMs)
   const head = { type: 'append-entries', from: 'a', to: 'b', term: 1, previousTerm: 1 } as const
   let index = 0
   const append = (): void => {
@@ -29,7 +29,7 @@ function createLeader() {
   return { batching, sent, clock, append, write }
 }
 
-describe('CommitBatching', () => {
+describe('CommitIndexBatcher', () => {
   it.each([
     ['a short burst of writes', 8, 0],
     ['writes with pauses between them', 50, 10],

@@ -27,7 +27,7 @@ type Follower = {
   held: Append | undefined
 }
 
-export class CommitBatching {
+export class CommitIndexBatcher {
   readonly #send: (message: Message) => void
   readonly #monotonicMs: () => number
   readonly #followers = new Map<MemberId, Follower>()

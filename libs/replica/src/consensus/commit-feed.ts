@@ -1,17 +1,17 @@
 /** Delivers committed entries to the apply thread, and compacts Raft's in-memory log behind them. */
 import type { Entry, Snapshot } from '@cluster/raft'
-import { proposalNumberOf } from '../entry.ts'
-import type { ConsensusToApply } from '../threads/messages.ts'
-import type { Outbox, OwnRun } from '../threads/outbox.ts'
+import { proposalSequenceFromBytes } from '../entry.ts'
+import type { ConsensusToApplyMessage } from '../threads/messages.ts'
+import type { CommittedProposalRange, Outbox } from '../threads/outbox.ts'
 import type { ConsensusContext } from './context.ts'
-import type { Forwarding } from './forwarding.ts'
+import type { ProposalForwarder } from './forwarding.ts'
 import { RecentEntries } from './recent-entries.ts'
-import type { RetainedEntries } from './retained-entries.ts'
+import type { CatchUpLogRetention } from './retained-entries.ts'
 
-export type CommitFeedOptions = {
-  readonly toApply: Outbox<ConsensusToApply>
-  readonly forwarding: Forwarding
-  readonly retained: RetainedEntries
+export type CommittedEntryFeedOptions = {
+  readonly toApply: Outbox<ConsensusToApplyMessage>
+  readonly forwarding: ProposalForwarder
+  readonly retained: CatchUpLogRetention
   /** The last entry that was delivered during recovery. */
   readonly appliedIndex: number
   readonly recentMax: number
@@ -20,14 +20,14 @@ export type CommitFeedOptions = {
 /** A single member keeps fewer entries: no follower needs them, and the garbage collector has to copy them. */
 const recentAloneMax = 256
 
-export class CommitFeed {
+export class CommittedEntryFeed {
   readonly #context: ConsensusContext
-  readonly #options: CommitFeedOptions
+  readonly #options: CommittedEntryFeedOptions
   readonly #recent: RecentEntries
   #appliedIndex: number
   #installedIndex = 0
 
-  constructor(context: ConsensusContext, options: CommitFeedOptions) {
+  constructor(context: ConsensusContext, options: CommittedEntryFeedOptions) {
     this.#context = context
     this.#options = options
     this.#recent = new RecentEntries(options.recentMax)
@@ -55,7 +55,7 @@ export class CommitFeed {
   deliver(entries: readonly Entry[]): void {
     const { raft, ticks } = this.#context
     const { toApply, forwarding, retained } = this.#options
-    let run: OwnRun | undefined
+    let run: CommittedProposalRange | undefined
     let compactTo: number | undefined
     for (const entry of entries) {
       const { index, term, kind, data } = entry
@@ -68,7 +68,7 @@ export class CommitFeed {
         toApply.sendEntry(entry)
         continue
       }
-      const number = proposalNumberOf(data)
+      const number = proposalSequenceFromBytes(data)
       if (run !== undefined && term === run.term && number === (run.firstNumber + run.count) >>> 0) {
         run.count += 1
         continue

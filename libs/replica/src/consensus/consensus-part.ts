@@ -7,27 +7,32 @@
 import { assert, type Random } from '@cluster/prelude'
 import { Raft, type RaftOptions } from '@cluster/raft'
 import type { PendingWrites } from '../threads/flush-wait.ts'
-import type { ApplyToConsensus, ConsensusToApply, ConsensusToLog, LogToConsensus } from '../threads/messages.ts'
+import type {
+  ApplyToConsensusMessage,
+  ConsensusToApplyMessage,
+  ConsensusToLogMessage,
+  LogToConsensusMessage,
+} from '../threads/messages.ts'
 import { Outbox } from '../threads/outbox.ts'
-import type { Part } from '../threads/part.ts'
-import { controlWord, type PipelineMemory } from '../threads/pipeline-memory.ts'
+import type { PipelineStage } from '../threads/part.ts'
+import { type PipelineMemory, sharedControlWordIndex } from '../threads/pipeline-memory.ts'
 import { MessageReceiver } from '../threads/records.ts'
 import { RingReader, RingWriter } from '../threads/ring.ts'
-import type { Wake } from '../threads/wake.ts'
-import { WithdrawnProposals } from '../threads/withdrawn-proposals.ts'
-import type { Peers } from '../transport/peers.ts'
+import type { ThreadWaker } from '../threads/wake.ts'
+import { CancelledProposalFlags } from '../threads/withdrawn-proposals.ts'
+import type { PeerTransport } from '../transport/peers.ts'
 import { LogWriter } from './log-writer.ts'
 import { RaftDriver } from './raft-driver.ts'
 import { recentEntriesMax } from './recent-entries.ts'
 import { Recovery } from './recovery.ts'
 import { defaultTiming, type ElectionTiming } from './timing.ts'
 
-export type ConsensusPartOptions = {
+export type ConsensusStageOptions = {
   readonly memory: PipelineMemory
   /** Identifies the proposals of this process. It must differ from that of every earlier run of the member. */
   readonly origin: number
-  readonly wakes: { readonly apply: Wake; readonly log: Wake }
-  readonly peers: Peers
+  readonly wakes: { readonly apply: ThreadWaker; readonly log: ThreadWaker }
+  readonly peers: PeerTransport
   /**
    * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
    * cluster.
@@ -43,19 +48,21 @@ export type ConsensusPartOptions = {
   readonly createRaft?: ((options: RaftOptions) => Raft) | undefined
 }
 
-export function createConsensusPart(options: ConsensusPartOptions): Part & { readonly pendingWrites: PendingWrites } {
+export function createConsensusStage(
+  options: ConsensusStageOptions,
+): PipelineStage & { readonly pendingWrites: PendingWrites } {
   const { memory, origin, wakes, peers, founding, random, monotonicMs } = options
   const { timing = defaultTiming, recentMax = recentEntriesMax, createRaft = (state) => new Raft(state) } = options
   const control = new Int32Array(memory.control)
   const logRing = new RingWriter(memory.appends, wakes.log)
   const applyRing = new RingWriter(memory.committed, wakes.apply)
-  const toLog = new Outbox<ConsensusToLog>(logRing)
-  const toApply = new Outbox<ConsensusToApply>(applyRing)
-  const fromLog = new MessageReceiver<LogToConsensus>(new RingReader(memory.recovered, wakes.log))
-  const fromApply = new MessageReceiver<ApplyToConsensus>(new RingReader(memory.proposals, wakes.apply))
-  const log = new LogWriter(toLog, () => Atomics.load(control, controlWord.durableCount))
+  const toLog = new Outbox<ConsensusToLogMessage>(logRing)
+  const toApply = new Outbox<ConsensusToApplyMessage>(applyRing)
+  const fromLog = new MessageReceiver<LogToConsensusMessage>(new RingReader(memory.recovered, wakes.log))
+  const fromApply = new MessageReceiver<ApplyToConsensusMessage>(new RingReader(memory.proposals, wakes.apply))
+  const log = new LogWriter(toLog, () => Atomics.load(control, sharedControlWordIndex.durableCount))
   const recovery = new Recovery({ fromLog, toApply, log, founding, recentMax })
-  const isStopped = (): boolean => Atomics.load(control, controlWord.stop) === 1
+  const isStopped = (): boolean => Atomics.load(control, sharedControlWordIndex.stop) === 1
   let driver: RaftDriver | undefined
 
   /** Raft needs the configuration, which the apply thread sends when it has applied the recovered entries. */
@@ -79,8 +86,8 @@ export function createConsensusPart(options: ConsensusPartOptions): Part & { rea
       toApply,
       log,
       peers,
-      withdrawn: new WithdrawnProposals(memory.withdrawn),
-      failedBefore: () => Atomics.load(control, controlWord.failedBefore),
+      withdrawn: new CancelledProposalFlags(memory.withdrawn),
+      failedBefore: () => Atomics.load(control, sharedControlWordIndex.failedBefore),
     }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true

@@ -1,5 +1,5 @@
 import type { Raft } from '@cluster/raft'
-import type { ConsensusToApply } from '../threads/messages.ts'
+import type { ConsensusToApplyMessage } from '../threads/messages.ts'
 import type { PeerMessage } from '../transport/peers.ts'
 
 /** The dependencies that the components of the consensus thread share. */
@@ -8,7 +8,7 @@ export type ConsensusContext = {
   /** Sends a message to another member. It may be lost. */
   readonly send: (message: PeerMessage) => void
   /** Queues a message for the apply thread. It is never lost. */
-  readonly notify: (message: ConsensusToApply) => void
+  readonly notify: (message: ConsensusToApplyMessage) => void
   /** The number of Raft ticks since the start. */
   readonly ticks: () => number
   readonly monotonicMs: () => number

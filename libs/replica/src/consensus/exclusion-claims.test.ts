@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ExclusionClaims } from './exclusion-claims.ts'
+import { PeerRejectionTracker } from './exclusion-claims.ts'
 
 const voters = ['a', 'b', 'c']
 
@@ -9,6 +9,6 @@ it.each([
   ['so many voters that the rest are no majority', ['b', 'c'], true, true],
   ['one voter, when there is no leader', ['b'], false, true],
 ])('a member is refused as removed by %s (%j, working: %s) and shuts down: %s', (_, from, isInWorkingCluster, ends) => {
-  const claims = new ExclusionClaims()
+  const claims = new PeerRejectionTracker()
   expect(from.some((member) => claims.add(member, { voters, isInWorkingCluster }))).toBe(ends)
 })

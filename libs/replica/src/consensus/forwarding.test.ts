@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { createTestCluster } from '../../test/test-context.ts'
-import { entryDataHeadBytes, writeEntryDataHead } from '../entry.ts'
-import { Forwarding } from './forwarding.ts'
+import { entryHeaderBytes, writeEntryHeader } from '../entry.ts'
+import { ProposalForwarder } from './forwarding.ts'
 
 function proposal(number: number, timeMs = 0): Uint8Array {
-  const data = new Uint8Array(entryDataHeadBytes)
-  writeEntryDataHead(new DataView(data.buffer), 0, 7, number, timeMs)
+  const data = new Uint8Array(entryHeaderBytes)
+  writeEntryHeader(new DataView(data.buffer), 0, 7, number, timeMs)
   return data
 }
 
@@ -19,8 +19,8 @@ function open({ isTermSettled = true } = {}) {
     appliedTerm: isTermSettled ? term : term - 1,
     isAlone: () => false,
   }
-  const atLeader = new Forwarding(leader.context, options)
-  const atFollower = new Forwarding(follower.context, options)
+  const atLeader = new ProposalForwarder(leader.context, options)
+  const atFollower = new ProposalForwarder(follower.context, options)
   const indexBefore = leader.raft.status.lastIndex
   const deliver = (): void => {
     for (const message of follower.sent) if (message.type === 'proposals') atLeader.accept(message)

@@ -4,13 +4,13 @@
  * @see docs/decisions/013-replication.md for why a retry never duplicates a proposal
  */
 import type { MemberId } from '@cluster/raft'
-import { proposalNumberOf, proposalTimeOf } from '../entry.ts'
-import type { WithdrawnProposals } from '../threads/withdrawn-proposals.ts'
-import { Blocks } from './blocks.ts'
+import { proposalSequenceFromBytes, proposalTimeFromBytes } from '../entry.ts'
+import type { CancelledProposalFlags } from '../threads/withdrawn-proposals.ts'
+import { ByteArena } from './blocks.ts'
 import type { ConsensusContext } from './context.ts'
 import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
 
-export type ForwardingOptions = {
+export type ProposalForwarderOptions = {
   /** Identifies the proposals of this process. */
   readonly origin: number
   /** The term of the last entry that was applied during recovery. */
@@ -21,7 +21,7 @@ export type ForwardingOptions = {
    * again.
    */
   readonly failedBefore: () => number
-  readonly withdrawn: Pick<WithdrawnProposals, 'has'>
+  readonly withdrawn: Pick<CancelledProposalFlags, 'has'>
 }
 
 /** A follower forwards its pending proposals again if none was committed for this many ticks. */
@@ -37,10 +37,10 @@ const proposalsPerMessageMax = 256
  */
 const expiryMarginMs = 2000
 
-export class Forwarding {
+export class ProposalForwarder {
   readonly #context: ConsensusContext
-  readonly #options: ForwardingOptions
-  readonly #blocks = new Blocks()
+  readonly #options: ProposalForwarderOptions
+  readonly #blocks = new ByteArena()
   readonly #pending = new PendingProposals()
   readonly #deduplicator = new ProposalDeduplicator()
   /** The latest term with a committed entry. A proposal forwarded in an earlier term is committed by now, or lost. */
@@ -51,7 +51,7 @@ export class Forwarding {
   /** Cluster time minus the monotonic clock, and the age limit of local proposals. Unknown until the member serves. */
   #expiry: { readonly offsetMs: number; readonly ageMsMax: number } | undefined
 
-  constructor(context: ConsensusContext, options: ForwardingOptions) {
+  constructor(context: ConsensusContext, options: ProposalForwarderOptions) {
     this.#context = context
     this.#options = options
     this.#settledTerm = options.appliedTerm
@@ -105,7 +105,7 @@ export class Forwarding {
     const cutoffMs = this.#cutoffMs(message.ageMsMax)
     this.#deduplicator.take(
       message,
-      (data) => proposalTimeOf(data) >= cutoffMs && raft.propose(data).kind === 'appended',
+      (data) => proposalTimeFromBytes(data) >= cutoffMs && raft.propose(data).kind === 'appended',
     )
   }
 
@@ -132,7 +132,7 @@ export class Forwarding {
   abandonAll(snapshotTerm: number): void {
     this.#settledTerm = snapshotTerm
     const latest = this.#pending.clear()
-    if (latest !== undefined) this.#context.notify({ type: 'abandoned', number: proposalNumberOf(latest) })
+    if (latest !== undefined) this.#context.notify({ type: 'abandoned', number: proposalSequenceFromBytes(latest) })
   }
 
   /**
@@ -144,10 +144,10 @@ export class Forwarding {
     const failedBefore = this.#options.failedBefore()
     const cutoffMs = this.#cutoffMs(this.#expiry?.ageMsMax)
     const latest = this.#pending.dropWhile(
-      (data) => ((proposalNumberOf(data) - failedBefore) | 0) < 0 || proposalTimeOf(data) < cutoffMs,
+      (data) => ((proposalSequenceFromBytes(data) - failedBefore) | 0) < 0 || proposalTimeFromBytes(data) < cutoffMs,
     )
     if (latest === undefined) return
-    notify({ type: 'abandoned', number: proposalNumberOf(latest) })
+    notify({ type: 'abandoned', number: proposalSequenceFromBytes(latest) })
     // The leader takes proposals only in order, so it has ignored those that were sent behind a lost one.
     if (raft.role.kind !== 'leader') this.#pending.rewind()
   }
@@ -164,7 +164,7 @@ export class Forwarding {
    */
   #next(): Uint8Array | undefined {
     for (let data = this.#pending.next; data !== undefined; data = this.#pending.next) {
-      const number = proposalNumberOf(data)
+      const number = proposalSequenceFromBytes(data)
       if (!this.#options.withdrawn.has(number)) return data
       if (!this.#pending.dropNext()) break
       this.#context.notify({ type: 'withdrawn', number })

@@ -1,6 +1,6 @@
 /** Queues entries and hard state for the log thread, and tracks which `Ready` batches have become durable. */
 import type { Entry, HardState, Message, Ready } from '@cluster/raft'
-import type { ConsensusToLog } from '../threads/messages.ts'
+import type { ConsensusToLogMessage } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
 
 /** A `Ready` whose writes are not durable yet. */
@@ -18,7 +18,7 @@ export type PendingWrite = {
 const entriesPerCommitHint = 1000
 
 export class LogWriter {
-  readonly #outbox: Pick<Outbox<ConsensusToLog>, 'send' | 'sendEntry' | 'isEmpty'>
+  readonly #outbox: Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>
   readonly #durableCount: () => number
   /** Each write is durable when the log's count of durable records reaches its `recordCount`. */
   readonly #pending: { readonly write: PendingWrite; readonly recordCount: number }[] = []
@@ -28,7 +28,10 @@ export class LogWriter {
   #written = this.#latest
 
   /** @param durableCount the number of records that the log thread has flushed since the start, modulo 2^32 */
-  constructor(outbox: Pick<Outbox<ConsensusToLog>, 'send' | 'sendEntry' | 'isEmpty'>, durableCount: () => number) {
+  constructor(
+    outbox: Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>,
+    durableCount: () => number,
+  ) {
     this.#outbox = outbox
     this.#durableCount = durableCount
   }
@@ -52,7 +55,7 @@ export class LogWriter {
     this.#outbox.sendEntry(entry)
   }
 
-  send(message: ConsensusToLog): void {
+  send(message: ConsensusToLogMessage): void {
     this.#recordCount = (this.#recordCount + 1) | 0
     this.#outbox.send(message)
   }

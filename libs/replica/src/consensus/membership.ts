@@ -1,6 +1,6 @@
 /** The consensus thread's view of the members: filters membership changes that must not be proposed, and promotes learners. */
 import { type ConfigurationChange, type MemberId, membersOf, type Raft } from '@cluster/raft'
-import { type TicketedChange, ticketedChangeOf } from '../member-changes.ts'
+import { decodeChangeRequest, type TicketedChange } from '../member-changes.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
@@ -63,7 +63,7 @@ export class Membership {
    * to the membership that its requester validated.
    */
   admits(change: ConfigurationChange): boolean {
-    const request = ticketedChangeOf(change)
+    const request = decodeChangeRequest(change)
     if (request === undefined) return false
     const { checkedIndex = 0, timeMs = 0 } = request
     return checkedIndex >= this.#lastChangeIndex && !this.#hasExpired(timeMs) && this.#keepsQuorum(request)

@@ -1,13 +1,13 @@
 import { firstSnapshot, type Message, Raft } from '@cluster/raft'
 import { expect, it } from 'vitest'
-import { QuickElections } from './quick-elections.ts'
+import { ElectionRetryTicker } from './quick-elections.ts'
 
 /** Three members, of which a leads. The election timeout is 10 ticks; for c it is 19 with a chance of 0.9. */
 function open(chanceOfC: number) {
   const ids = ['a', 'b', 'c']
   const members = ids.map((id) => ({
     raft: new Raft({ id, random: { next: () => (id === 'c' ? chanceOfC : 0) }, snapshot: firstSnapshot(ids) }),
-    elections: new QuickElections(),
+    elections: new ElectionRetryTicker(),
   }))
   /** These members tick, and those get their messages. Gives who leads. */
   const pass = (ticks: number, ticking: string, hearing: string): string => {

@@ -18,7 +18,7 @@ export function pickTransferee({ status: { configuration, peers } }: Raft): Memb
     .sort((left, right) => Number(right.isActive) - Number(left.isActive) || right.match - left.match)[0]?.member
 }
 
-export class QuickElections {
+export class ElectionRetryTicker {
   /**
    * Ticks spent as a pre-candidate, and in a split vote, since the last leader. Each triggers only one early retry of
    * the

@@ -1,21 +1,21 @@
 /** Drives a started `Raft`: routes ticks and messages to it and to the components around it, and carries out each `Ready`. */
 import { assert } from '@cluster/prelude'
 import { decodeChange, type MemberId, type Raft, type Ready, type Role } from '@cluster/raft'
-import type { ApplyToConsensus, ConsensusToApply, LogPosition } from '../threads/messages.ts'
+import type { ApplyToConsensusMessage, ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
-import { type MessageReceiver, recordKind } from '../threads/records.ts'
-import type { Exclusion, MembershipView, PeerMessage, Peers } from '../transport/peers.ts'
-import { CommitBatching } from './commit-batching.ts'
-import { CommitFeed } from './commit-feed.ts'
+import { type MessageReceiver, ringRecordKind } from '../threads/records.ts'
+import type { MemberRejectionReason, MembershipView, PeerMessage, PeerTransport } from '../transport/peers.ts'
+import { CommitIndexBatcher } from './commit-batching.ts'
+import { CommittedEntryFeed } from './commit-feed.ts'
 import type { ConsensusContext } from './context.ts'
-import { ExclusionClaims, unverifiedRemoval } from './exclusion-claims.ts'
-import { Forwarding, type ForwardingOptions } from './forwarding.ts'
+import { PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-claims.ts'
+import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
 import { Membership } from './membership.ts'
-import { pickTransferee, QuickElections } from './quick-elections.ts'
+import { ElectionRetryTicker, pickTransferee } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
-import { RetainedEntries } from './retained-entries.ts'
+import { CatchUpLogRetention } from './retained-entries.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
 import type { ElectionTiming } from './timing.ts'
 
@@ -24,14 +24,14 @@ export type RaftDriverOptions = {
   /** The last entry that was delivered during recovery, and the members as of that entry. */
   readonly applied: LogPosition
   readonly view: MembershipView
-  readonly fromApply: MessageReceiver<ApplyToConsensus>
-  readonly toApply: Outbox<ConsensusToApply>
+  readonly fromApply: MessageReceiver<ApplyToConsensusMessage>
+  readonly toApply: Outbox<ConsensusToApplyMessage>
   readonly log: LogWriter
-  readonly peers: Peers
+  readonly peers: PeerTransport
   readonly origin: number
   /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
   readonly failedBefore: () => number
-  readonly withdrawn: ForwardingOptions['withdrawn']
+  readonly withdrawn: ProposalForwarderOptions['withdrawn']
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
@@ -47,18 +47,18 @@ export class RaftDriver {
   readonly #options: RaftDriverOptions
   readonly #raft: Raft
   readonly #membership: Membership
-  readonly #forwarding: Forwarding
-  readonly #commits: CommitFeed
-  readonly #commitBatching: CommitBatching
+  readonly #forwarding: ProposalForwarder
+  readonly #commits: CommittedEntryFeed
+  readonly #commitBatching: CommitIndexBatcher
   readonly #snapshotReceiver: SnapshotReceiver
   readonly #snapshotSender: SnapshotSender
   readonly #health: ConsensusHealth
   /** Holds back clients until this member has everything that was committed before it started. */
   readonly #startup: ReadBarrier
   readonly #reads: ReadBarrier
-  readonly #retained = new RetainedEntries()
-  readonly #claims = { removed: new ExclusionClaims(), 'lost-log': new ExclusionClaims() }
-  readonly #elections = new QuickElections()
+  readonly #retained = new CatchUpLogRetention()
+  readonly #claims = { removed: new PeerRejectionTracker(), 'lost-log': new PeerRejectionTracker() }
+  readonly #elections = new ElectionRetryTicker()
   /** The role that the apply thread was last told. */
   #role: Role | undefined
   #ticks = 0
@@ -76,7 +76,7 @@ export class RaftDriver {
     }
     const retained = this.#retained
     const membership = new Membership(raft, applied.index, (timeMs) => this.#forwarding.hasExpired(timeMs))
-    const forwarding = new Forwarding(context, {
+    const forwarding = new ProposalForwarder(context, {
       origin,
       failedBefore,
       withdrawn: options.withdrawn,
@@ -87,8 +87,14 @@ export class RaftDriver {
     this.#raft = raft
     this.#membership = membership
     this.#forwarding = forwarding
-    this.#commits = new CommitFeed(context, { toApply, forwarding, retained, appliedIndex: applied.index, recentMax })
-    this.#commitBatching = new CommitBatching(context.send, monotonicMs)
+    this.#commits = new CommittedEntryFeed(context, {
+      toApply,
+      forwarding,
+      retained,
+      appliedIndex: applied.index,
+      recentMax,
+    })
+    this.#commitBatching = new CommitIndexBatcher(context.send, monotonicMs)
     this.#snapshotReceiver = new SnapshotReceiver(context)
     this.#snapshotSender = new SnapshotSender(context, retained)
     this.#health = new ConsensusHealth(context, timing, () => ({
@@ -225,7 +231,7 @@ export class RaftDriver {
     }
   }
 
-  #onExclusion(from: MemberId, why: Exclusion): void {
+  #onExclusion(from: MemberId, why: MemberRejectionReason): void {
     const { toApply } = this.#options
     const { configuration, lastIndex } = this.#raft.status
     const { isInWorkingCluster } = this.#health
@@ -235,21 +241,21 @@ export class RaftDriver {
     if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
       toApply.send({ type: 'excluded', why })
     else if (why === 'removed' && !isInWorkingCluster)
-      toApply.send({ type: 'findings', findings: unverifiedRemoval(from) })
+      toApply.send({ type: 'findings', findings: unconfirmedRemovalWarning(from) })
   }
 
   #readApply(): boolean {
     const { fromApply } = this.#options
     let count = 0
     for (; count < recordsPerStep && this.isAccepting && fromApply.next(); count += 1) {
-      if (fromApply.kind === recordKind.proposal) this.#forwarding.add(fromApply.content())
+      if (fromApply.kind === ringRecordKind.proposal) this.#forwarding.add(fromApply.content())
       else this.#onApplyMessage(fromApply.message())
     }
     fromApply.reader.release(fromApply.reader.position)
     return count > 0
   }
 
-  #onApplyMessage(message: ApplyToConsensus): void {
+  #onApplyMessage(message: ApplyToConsensusMessage): void {
     const { peers, log } = this.#options
     const from = this.#raft.id
     switch (message.type) {

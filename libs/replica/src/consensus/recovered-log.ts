@@ -3,11 +3,11 @@
  * recent committed ones, which lagging followers may need.
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
-import type { LogPosition, Opened } from '../threads/messages.ts'
+import type { LogPosition, OpenedLogState } from '../threads/messages.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** The stored state with which a `Raft` is constructed. */
-export type RaftStart = {
+export type RaftInitialState = {
   readonly snapshot: Snapshot | undefined
   readonly hardState: HardState
   readonly entries: readonly Entry[]
@@ -26,7 +26,7 @@ export class RecoveredLog {
   /** The last entry that was sent to the apply thread, or is in the snapshot. */
   #passed: LogPosition
 
-  constructor({ identity, hardState, snapshot }: Opened, recentMax: number) {
+  constructor({ identity, hardState, snapshot }: OpenedLogState, recentMax: number) {
     this.#recent = new RecentEntries(recentMax)
     this.self = identity.memberId
     this.#hardState = hardState
@@ -70,7 +70,7 @@ export class RecoveredLog {
   }
 
   /** @param configuration the configuration as of the last applied entry */
-  start(configuration: Configuration): RaftStart {
+  start(configuration: Configuration): RaftInitialState {
     // The log can be ahead of the stored term: a snapshot may be from a later term, or the process died after writing a
     // term's first entries and before its hard state. In both cases the member has not voted in that term.
     const { term } = this.last

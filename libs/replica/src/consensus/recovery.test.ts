@@ -1,16 +1,16 @@
 import { type Entry, emptyConfiguration } from '@cluster/raft'
 import { expect, it } from 'vitest'
 import { entryKind } from '../entry.ts'
-import type { ConsensusToApply, LogToConsensus } from '../threads/messages.ts'
+import type { ConsensusToApplyMessage, LogToConsensusMessage } from '../threads/messages.ts'
 import { Outbox } from '../threads/outbox.ts'
-import { MessageReceiver, MessageSender, recordKind } from '../threads/records.ts'
+import { MessageReceiver, MessageSender, ringRecordKind } from '../threads/records.ts'
 import { createRingMemory, RingReader, RingWriter } from '../threads/ring.ts'
 import { Recovery } from './recovery.ts'
 
 function recover({ lastIndex = 0, commit = 0, founding = null as Uint8Array | null }) {
   const wake = { signal: () => undefined }
   const [logRing, applyRing] = [createRingMemory(4096, 'local'), createRingMemory(4096, 'local')]
-  const log = new MessageSender<LogToConsensus>(new RingWriter(logRing, wake))
+  const log = new MessageSender<LogToConsensusMessage>(new RingWriter(logRing, wake))
   const identity = { clusterId: 'c1', memberId: 'a', extra: '' }
   const hardState = { term: 1, votedFor: undefined, commit }
   log.post({ type: 'opened', opened: { identity, isFresh: false, hardState, snapshot: undefined, warnings: [] } })
@@ -25,10 +25,10 @@ function recover({ lastIndex = 0, commit = 0, founding = null as Uint8Array | nu
     recentMax: 10,
   })
   recovery.step()
-  const apply = new MessageReceiver<ConsensusToApply>(new RingReader(applyRing, wake))
+  const apply = new MessageReceiver<ConsensusToApplyMessage>(new RingReader(applyRing, wake))
   const relayed: (number | string)[] = []
   while (apply.next())
-    relayed.push(apply.kind === recordKind.entry ? apply.view.getFloat64(apply.offset, true) : apply.message().type)
+    relayed.push(apply.kind === ringRecordKind.entry ? apply.view.getFloat64(apply.offset, true) : apply.message().type)
   return { relayed, appended, start: recovery.finish().start(emptyConfiguration) }
 }
 

@@ -1,19 +1,19 @@
 /** Replays the log at start: relays its committed entries to the apply thread, and collects Raft's initial state. */
 import { assert } from '@cluster/prelude'
 import { type Entry, encodeChange } from '@cluster/raft'
-import { nameOfKind } from '../entry.ts'
-import { foundingConfiguration } from '../founding.ts'
+import { decodeEntryKind } from '../entry.ts'
+import { initialConfiguration } from '../founding.ts'
 import { decodeMembershipChange } from '../member-changes.ts'
-import type { ConsensusToApply, LogToConsensus, RecoveryRequest } from '../threads/messages.ts'
+import type { ConsensusToApplyMessage, ForceNewClusterRequest, LogToConsensusMessage } from '../threads/messages.ts'
 import type { Outbox } from '../threads/outbox.ts'
-import { entryHeadBytes, type MessageReceiver, recordKind } from '../threads/records.ts'
-import { Blocks } from './blocks.ts'
+import { entryRecordHeaderBytes, type MessageReceiver, ringRecordKind } from '../threads/records.ts'
+import { ByteArena } from './blocks.ts'
 import type { LogWriter } from './log-writer.ts'
 import { RecoveredLog } from './recovered-log.ts'
 
 export type RecoveryOptions = {
-  readonly fromLog: MessageReceiver<LogToConsensus>
-  readonly toApply: Outbox<ConsensusToApply>
+  readonly fromLog: MessageReceiver<LogToConsensusMessage>
+  readonly toApply: Outbox<ConsensusToApplyMessage>
   readonly log: Pick<LogWriter, 'append'>
   /**
    * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
@@ -25,7 +25,7 @@ export type RecoveryOptions = {
 
 export class Recovery {
   readonly #options: RecoveryOptions
-  readonly #blocks = new Blocks()
+  readonly #blocks = new ByteArena()
   #recovered: RecoveredLog | undefined
   #isLogClosed = false
 
@@ -48,7 +48,7 @@ export class Recovery {
     let worked = false
     while (toApply.isEmpty && fromLog.next()) {
       worked = true
-      if (fromLog.kind === recordKind.entry) this.#onEntry()
+      if (fromLog.kind === ringRecordKind.entry) this.#onEntry()
       else this.#onMessage(fromLog.message())
       toApply.flush()
     }
@@ -58,7 +58,7 @@ export class Recovery {
   }
 
   /** Carries out a step of a forced new cluster. */
-  onRequest(request: RecoveryRequest): void {
+  onRequest(request: ForceNewClusterRequest): void {
     const recovered = this.#log
     if (request.type === 'append-forced') {
       const entry: Entry = { ...recovered.nextInNewTerm, kind: 'configuration', data: encodeChange(request.change) }
@@ -92,10 +92,10 @@ export class Recovery {
   #onEntry(): void {
     const { fromLog, toApply } = this.#options
     const { view, offset } = fromLog
-    const kind = nameOfKind(view.getFloat64(offset + 16, true))
+    const kind = decodeEntryKind(view.getFloat64(offset + 16, true))
     const index = view.getFloat64(offset, true)
     const term = view.getFloat64(offset + 8, true)
-    const data = this.#blocks.copy(fromLog.content(entryHeadBytes))
+    const data = this.#blocks.copy(fromLog.content(entryRecordHeaderBytes))
     // An entry of an unknown kind goes to the apply thread too, which fails the start: this member must not vote on it.
     if (kind === undefined || this.#log.add({ index, term, kind, data })) toApply.relayEntry(fromLog.content())
     // A `--force-new-cluster` entry counts as committed whatever the stored commit index, so a crash cannot leave it
@@ -103,7 +103,7 @@ export class Recovery {
     else if (kind === 'configuration' && decodeMembershipChange(data)?.kind === 'force') this.#commitTail()
   }
 
-  #onMessage(message: LogToConsensus): void {
+  #onMessage(message: LogToConsensusMessage): void {
     const { toApply, founding, recentMax } = this.#options
     switch (message.type) {
       case 'opened':
@@ -124,7 +124,7 @@ export class Recovery {
 
   #bootstrap(empty: RecoveredLog, data: Uint8Array): void {
     // The log was created to join a cluster and is still empty; the current settings describe another cluster.
-    if (!foundingConfiguration(data, empty.self).voters.includes(empty.self)) return
+    if (!initialConfiguration(data, empty.self).voters.includes(empty.self)) return
     const entry: Entry = { index: 1, term: 1, kind: 'empty', data }
     empty.add(entry)
     this.#options.log.append(entry)

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { RetainedEntries } from './retained-entries.ts'
+import { CatchUpLogRetention } from './retained-entries.ts'
 
 /** A leader with room for three runs of entries, and a member that needs a snapshot. */
 function keeping() {
-  const kept = new RetainedEntries(3000)
+  const kept = new CatchUpLogRetention(3000)
   kept.keepFor('b2', 0)
   const release = (lastIndex: number, match: number, tick = 0) => {
     kept.noteApplied(800)

@@ -9,7 +9,7 @@ const entryBytes = 200
 /** Entries are not retained for a follower that has been silent for this many ticks. */
 const silentTicksMax = 40
 
-export class RetainedEntries {
+export class CatchUpLogRetention {
   readonly #bytesMax: number
   /** For each follower that entries are retained for, the tick of its latest message. */
   readonly #heardTicks = new Map<MemberId, number>()

@@ -6,7 +6,7 @@ import type { InstallSnapshot, MemberId } from '@cluster/raft'
 import type { StoredSnapshot } from '../threads/messages.ts'
 import type { PeerMessage, SnapshotPart } from '../transport/peers.ts'
 import type { ConsensusContext } from './context.ts'
-import type { RetainedEntries } from './retained-entries.ts'
+import type { CatchUpLogRetention } from './retained-entries.ts'
 
 /** A follower repeats the request for a part after this many ticks without an answer. */
 const retryTicks = 20
@@ -80,11 +80,11 @@ export class SnapshotReceiver {
 /** The leader's side of its transfers. */
 export class SnapshotSender {
   readonly #context: ConsensusContext
-  readonly #retained: Pick<RetainedEntries, 'keepFor'>
+  readonly #retained: Pick<CatchUpLogRetention, 'keepFor'>
   /** For each follower that needs a snapshot, the tick at which its transfer counts as ended. */
   readonly #deadlines = new Map<MemberId, number>()
 
-  constructor(context: ConsensusContext, retained: Pick<RetainedEntries, 'keepFor'>) {
+  constructor(context: ConsensusContext, retained: Pick<CatchUpLogRetention, 'keepFor'>) {
     this.#context = context
     this.#retained = retained
   }

@@ -1,14 +1,17 @@
 import { describe, expect, it } from 'vitest'
-import { createFlushWait } from './flush-wait.ts'
-import { createPipelineMemory, writeFlush } from './pipeline-memory.ts'
-import { createWake } from './wake.ts'
+import { createLogFlushWaiter } from './flush-wait.ts'
+import { createPipelineMemory, recordFlushSample } from './pipeline-memory.ts'
+import { createThreadWaker } from './wake.ts'
 
 function setUp() {
   const memory = createPipelineMemory({ proposalsBytes: 4096, appendsBytes: 4096, committedBytes: 4096 }, 'shared')
   const log: { oldest?: number; isDurable: () => boolean } = { isDurable: () => false }
-  const wait = createFlushWait(memory, { oldest: () => log.oldest, isOldestDurable: () => log.isDurable() })
+  const wait = createLogFlushWaiter(memory, { oldest: () => log.oldest, isOldestDurable: () => log.isDurable() })
   const noteFlush = (ms: number): void =>
-    writeFlush(new Float32Array(memory.flushes), new Int32Array(memory.control), { seconds: ms / 1000, entries: 1 })
+    recordFlushSample(new Float32Array(memory.flushes), new Int32Array(memory.control), {
+      seconds: ms / 1000,
+      entries: 1,
+    })
   return { memory, log, wait, noteFlush }
 }
 
@@ -36,7 +39,7 @@ describe('the wait for a flush', () => {
 
   it('takes the signal of the log thread, which otherwise goes to the event loop', () => {
     const { memory, log, wait } = setUp()
-    const { signal } = createWake(memory.flushWord, memory.consensusWord)
+    const { signal } = createThreadWaker(memory.flushWord, memory.consensusWord)
     const loopSleeps = new Int32Array(memory.consensusWord).fill(1)
     log.isDurable = () => {
       signal()

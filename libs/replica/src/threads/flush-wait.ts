@@ -3,8 +3,8 @@
  * finish a write before its own flush, and input that arrives meanwhile is then handled in one turn instead of waking the
  * thread each time. Unlike a flush in this thread, the wait has a timeout, so a disk that hangs does not stop heartbeats.
  */
-import { createLatestFlushReader, type PipelineMemory } from './pipeline-memory.ts'
-import { sleep } from './wake.ts'
+import { createLastFlushTimeReader, type PipelineMemory } from './pipeline-memory.ts'
+import { sleepUntilWoken } from './wake.ts'
 
 /** The writes that the consensus thread has passed to the log thread. */
 export type PendingWrites = {
@@ -13,7 +13,7 @@ export type PendingWrites = {
   readonly isOldestDurable: () => boolean
 }
 
-export type FlushWait = {
+export type LogFlushWaiter = {
   /** Whether a flush is in progress that is likely to end within the timeout. */
   readonly isWorthwhile: () => boolean
   /** Blocks until that flush has ended, or for the timeout. */
@@ -22,16 +22,19 @@ export type FlushWait = {
 
 const timeoutMs = 3
 
-export function createFlushWait(memory: PipelineMemory, { oldest, isOldestDurable }: PendingWrites): FlushWait {
+export function createLogFlushWaiter(
+  memory: PipelineMemory,
+  { oldest, isOldestDurable }: PendingWrites,
+): LogFlushWaiter {
   const word = new Int32Array(memory.flushWord)
-  const latestFlushSeconds = createLatestFlushReader(memory)
+  const latestFlushSeconds = createLastFlushTimeReader(memory)
   /** The write whose flush was last waited for; the thread blocks only once for each write. */
   let awaited: number | undefined
   return {
     isWorthwhile: () => oldest() !== undefined && oldest() !== awaited && latestFlushSeconds() * 1000 < timeoutMs,
     block: () => {
       awaited = oldest()
-      sleep(word, isOldestDurable, timeoutMs)
+      sleepUntilWoken(word, isOldestDurable, timeoutMs)
     },
   }
 }

@@ -4,37 +4,37 @@
  */
 import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
-import type { Log, Recovered } from '@cluster/wal'
-import { type ConsensusPartOptions, createConsensusPart } from '../consensus/consensus-part.ts'
+import type { Log, RecoveredLogState } from '@cluster/wal'
+import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
 import type { ElectionTiming } from '../consensus/timing.ts'
-import { noPeers, type Peers } from '../transport/peers.ts'
-import { createLogPart } from './log-part.ts'
-import type { ConsensusToApply } from './messages.ts'
-import type { Part } from './part.ts'
+import { noopPeerTransport, type PeerTransport } from '../transport/peers.ts'
+import { createLogWriterStage } from './log-part.ts'
+import type { ConsensusToApplyMessage } from './messages.ts'
+import type { PipelineStage } from './part.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
-  controlWord,
-  createFlushReader,
+  createFlushSampleReader,
   createPipelineMemory,
-  defaultPipelineSizes,
-  type PipelineSizes,
+  defaultRingBufferSizes,
+  type RingBufferSizes,
+  sharedControlWordIndex,
 } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
-import type { Wake } from './wake.ts'
-import { WithdrawnProposals } from './withdrawn-proposals.ts'
+import type { ThreadWaker } from './wake.ts'
+import { CancelledProposalFlags } from './withdrawn-proposals.ts'
 
 /** Runs a callback in a later turn, and returns a function that cancels it. */
-export type Schedule = (callback: () => void, afterMs: number) => () => void
+export type ScheduleCallback = (callback: () => void, afterMs: number) => () => void
 
-export type LocalPipelineOptions = {
+export type SingleThreadPipelineOptions = {
   /** An open log and its recovered contents. The pipeline closes the log. */
-  readonly opened: { readonly log: Log; readonly recovered: Recovered }
+  readonly opened: { readonly log: Log; readonly recovered: RecoveredLogState }
   /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
   readonly monotonicMs: () => number
   /** The transport to the other members. Default: none. */
-  readonly peers?: Peers | undefined
+  readonly peers?: PeerTransport | undefined
   /**
    * The bootstrap entry (the initial members) for a new log; default: this member alone. Null: it joins an existing
    * cluster.
@@ -43,31 +43,31 @@ export type LocalPipelineOptions = {
   readonly timing?: ElectionTiming | undefined
   /** How many applied entries stay in memory for lagging followers, at least. */
   readonly recentMax?: number | undefined
-  readonly createRaft?: ConsensusPartOptions['createRaft']
+  readonly createRaft?: ConsensusStageOptions['createRaft']
   /** For election timeouts; default: `systemRandom`. */
   readonly random?: Random | undefined
   /** Default: `setImmediate`, and timers that keep no process alive. */
-  readonly schedule?: Schedule
-  readonly sizes?: PipelineSizes
+  readonly schedule?: ScheduleCallback
+  readonly sizes?: RingBufferSizes
   /** Wraps the log-writing stage, so that a simulation can model a slow disk. */
-  readonly atDisk?: ((log: Part) => Part) | undefined
+  readonly atDisk?: ((log: PipelineStage) => PipelineStage) | undefined
 }
 
 /** Starts the consensus and log-writing stages in this thread, over an open log. */
-export function createLocalPipeline({
+export function createSingleThreadPipeline({
   opened,
   origin,
   monotonicMs,
-  peers = noPeers,
+  peers = noopPeerTransport,
   founding = new Uint8Array(0),
   random = systemRandom,
   timing,
   recentMax,
   createRaft,
   schedule = scheduleTurn,
-  sizes = defaultPipelineSizes,
+  sizes = defaultRingBufferSizes,
   atDisk = (log) => log,
-}: LocalPipelineOptions): Pipeline {
+}: SingleThreadPipelineOptions): Pipeline {
   const memory = createPipelineMemory(sizes, 'local')
   const control = new Int32Array(memory.control)
   let cancelTurn: (() => void) | undefined
@@ -76,7 +76,7 @@ export function createLocalPipeline({
   let failure: Error | undefined
   let onFatal: ((error: Error) => void) | undefined
 
-  const applyWake: Wake = {
+  const applyWake: ThreadWaker = {
     signal: () => {
       const callback = waiting
       waiting = undefined
@@ -89,9 +89,9 @@ export function createLocalPipeline({
     isTurnSoon = true
     cancelTurn = schedule(turn, 0)
   }
-  const wake: Wake = { signal: soon }
+  const wake: ThreadWaker = { signal: soon }
   const wakes = { apply: applyWake, consensus: wake, log: wake }
-  const consensus = createConsensusPart({
+  const consensus = createConsensusStage({
     memory,
     origin,
     wakes,
@@ -104,7 +104,7 @@ export function createLocalPipeline({
     createRaft,
   })
   peers.onMessage(soon)
-  const log = atDisk(createLogPart({ memory, wakes, monotonicMs, ...opened }))
+  const log = atDisk(createLogWriterStage({ memory, wakes, monotonicMs, ...opened }))
 
   const turn = (): void => {
     isTurnSoon = false
@@ -129,18 +129,18 @@ export function createLocalPipeline({
   soon()
 
   const proposals = new RingWriter(memory.proposals, wake)
-  const committed = new MessageReceiver<ConsensusToApply>(new RingReader(memory.committed, wake))
+  const committed = new MessageReceiver<ConsensusToApplyMessage>(new RingReader(memory.committed, wake))
   return {
     origin,
     proposals,
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(control, controlWord.hasRoom) === 1
+      return Atomics.load(control, sharedControlWordIndex.hasRoom) === 1
     },
-    withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
-    withdrawn: new WithdrawnProposals(memory.withdrawn),
-    takeFlushes: createFlushReader(memory),
+    withdrawBefore: (number) => void Atomics.store(control, sharedControlWordIndex.failedBefore, number),
+    withdrawn: new CancelledProposalFlags(memory.withdrawn),
+    takeFlushes: createFlushSampleReader(memory),
     expectEnd: () => undefined,
     whenWork: (callback) => {
       if (committed.reader.hasNext() || proposals.hasRoomAgain()) schedule(callback, 0)
@@ -153,13 +153,13 @@ export function createLocalPipeline({
     end: async () => {
       cancelTurn?.()
       if (failure !== undefined || log.isOver) return
-      Atomics.store(control, controlWord.stop, 1)
+      Atomics.store(control, sharedControlWordIndex.stop, 1)
       for (let turns = 0; turns < 3 && !log.isOver; turns++) log.step()
     },
   }
 }
 
-const scheduleTurn: Schedule = (callback, afterMs) => {
+const scheduleTurn: ScheduleCallback = (callback, afterMs) => {
   if (afterMs === 0) {
     const immediate = setImmediate(callback)
     return () => clearImmediate(immediate)

@@ -1,7 +1,7 @@
 /** Collects the records from the consensus thread that the log can store with one write and one flush. */
 import type { HardState, LogEntry } from '@cluster/wal'
-import type { ConsensusToLog } from './messages.ts'
-import { entryHeadBytes, type MessageReceiver, recordKind } from './records.ts'
+import type { ConsensusToLogMessage } from './messages.ts'
+import { entryRecordHeaderBytes, type MessageReceiver, ringRecordKind } from './records.ts'
 
 const entriesMax = 8192
 const bytesMax = 4 * 1024 * 1024
@@ -13,13 +13,13 @@ export class LogBatch {
   /** The number of ring records in the batch. */
   recordCount = 0
   /** The message that ended the batch. The caller handles it after the batch is durable, and then resets this field. */
-  after: Exclude<ConsensusToLog, { type: 'hard-state' }> | undefined
-  readonly #source: MessageReceiver<ConsensusToLog>
+  after: Exclude<ConsensusToLogMessage, { type: 'hard-state' }> | undefined
+  readonly #source: MessageReceiver<ConsensusToLogMessage>
   /** An entry that overwrites one from another leader. It begins the next batch. */
   #conflicting: LogEntry | undefined
   #sizeBytes = 0
 
-  constructor(source: MessageReceiver<ConsensusToLog>) {
+  constructor(source: MessageReceiver<ConsensusToLogMessage>) {
     this.#source = source
   }
 
@@ -35,7 +35,7 @@ export class LogBatch {
       this.recordCount += 1
     }
     while (this.#isOpen && this.#source.next()) {
-      if (this.#source.kind === recordKind.entry) this.#addEntry()
+      if (this.#source.kind === ringRecordKind.entry) this.#addEntry()
       else this.#addMessage(this.#source.message())
     }
   }
@@ -59,7 +59,7 @@ export class LogBatch {
       index: view.getFloat64(offset, true),
       term: view.getFloat64(offset + 8, true),
       kind: view.getFloat64(offset + 16, true),
-      data: this.#source.content(entryHeadBytes),
+      data: this.#source.content(entryRecordHeaderBytes),
     }
     const last = this.entries[this.entries.length - 1]
     if (last !== undefined && entry.index !== last.index + 1) {
@@ -72,7 +72,7 @@ export class LogBatch {
     this.#sizeBytes += sizeBytes
   }
 
-  #addMessage(message: ConsensusToLog): void {
+  #addMessage(message: ConsensusToLogMessage): void {
     if (message.type === 'hard-state') {
       this.hardState = message.hardState
       this.recordCount += 1

@@ -3,21 +3,21 @@
  * commit). After each flush the thread reports how many records are durable.
  */
 import { isClusterError } from '@cluster/prelude'
-import type { Log, Recovered } from '@cluster/wal'
+import type { Log, RecoveredLogState } from '@cluster/wal'
 import { LogBatch } from './log-batch.ts'
 import { LogReplay } from './log-replay.ts'
-import type { ConsensusToLog, LogToConsensus, ReleaseLogMessage } from './messages.ts'
-import type { Part } from './part.ts'
-import { controlWord, type PipelineMemory, writeFlush } from './pipeline-memory.ts'
+import type { CompactLogMessage, ConsensusToLogMessage, LogToConsensusMessage } from './messages.ts'
+import type { PipelineStage } from './part.ts'
+import { type PipelineMemory, recordFlushSample, sharedControlWordIndex } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
-import type { Wake } from './wake.ts'
+import type { ThreadWaker } from './wake.ts'
 
-export type LogPartOptions = {
+export type LogWriterStageOptions = {
   readonly memory: PipelineMemory
-  readonly wakes: { readonly consensus: Wake }
+  readonly wakes: { readonly consensus: ThreadWaker }
   readonly log: Log
-  readonly recovered: Recovered
+  readonly recovered: RecoveredLogState
   readonly monotonicMs: () => number
 }
 
@@ -36,10 +36,16 @@ const noSpaceRetryMs = 100
  * @throws (from `step`) WalError `wal/broken`. The thread must then end, and only the records that it has reported are
  *   durable.
  */
-export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: LogPartOptions): Part {
-  const appends = new MessageReceiver<ConsensusToLog>(new RingReader(memory.appends, wakes.consensus))
+export function createLogWriterStage({
+  memory,
+  wakes,
+  log,
+  recovered,
+  monotonicMs,
+}: LogWriterStageOptions): PipelineStage {
+  const appends = new MessageReceiver<ConsensusToLogMessage>(new RingReader(memory.appends, wakes.consensus))
   const recoveredRing = new RingWriter(memory.recovered, wakes.consensus)
-  const toConsensus = new MessageSender<LogToConsensus>(recoveredRing)
+  const toConsensus = new MessageSender<LogToConsensusMessage>(recoveredRing)
   const control = new Int32Array(memory.control)
   const flushes = new Float32Array(memory.flushes)
 
@@ -58,7 +64,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     const hasRoom = !isOutOfSpace && log.hasRoom()
     if (hasRoom === hadRoom) return
     hadRoom = hasRoom
-    Atomics.store(control, controlWord.hasRoom, hasRoom ? 1 : 0)
+    Atomics.store(control, sharedControlWordIndex.hasRoom, hasRoom ? 1 : 0)
   }
 
   /** Returns false if the disk is full. Nothing was written then, and the caller retries later. */
@@ -74,7 +80,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     return !isOutOfSpace
   }
 
-  const release = ({ snapshot, keepAfterIndex }: ReleaseLogMessage): boolean =>
+  const release = ({ snapshot, keepAfterIndex }: CompactLogMessage): boolean =>
     findsRoom(() => log.release(snapshot, keepAfterIndex))
 
   const writeBatch = (): boolean => {
@@ -84,7 +90,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     appends.reader.release(appends.reader.position)
     const startMs = monotonicMs()
     log.sync()
-    writeFlush(flushes, control, { seconds: (monotonicMs() - startMs) / 1000, entries: entries.length })
+    recordFlushSample(flushes, control, { seconds: (monotonicMs() - startMs) / 1000, entries: entries.length })
     // Free space is checked before the batch is reported as durable, so that `/health` sees the current disk state.
     checkRoom()
     reportDurable(batch.recordCount)
@@ -95,7 +101,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
 
   const reportDurable = (count: number): void => {
     durableCount = (durableCount + count) | 0
-    Atomics.store(control, controlWord.durableCount, durableCount)
+    Atomics.store(control, sharedControlWordIndex.durableCount, durableCount)
     wakes.consensus.signal()
   }
 
@@ -111,7 +117,7 @@ export function createLogPart({ memory, wakes, log, recovered, monotonicMs }: Lo
     stage = 'closing'
   }
 
-  const hasStop = (): boolean => Atomics.load(control, controlWord.stop) === 1
+  const hasStop = (): boolean => Atomics.load(control, sharedControlWordIndex.stop) === 1
 
   const step = (): boolean => {
     if (stage === 'closed') return false

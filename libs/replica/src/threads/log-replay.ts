@@ -1,19 +1,19 @@
 /** Sends the contents of a log that was just opened to the consensus thread: `opened`, each entry, then `recovered`. */
-import type { LogEntry, Recovered } from '@cluster/wal'
-import type { LogToConsensus, Opened } from './messages.ts'
+import type { LogEntry, RecoveredLogState } from '@cluster/wal'
+import type { LogToConsensusMessage, OpenedLogState } from './messages.ts'
 import type { MessageSender } from './records.ts'
 
 const entriesPerStep = 512
 
 export class LogReplay {
-  readonly #sender: MessageSender<LogToConsensus>
-  readonly #opened: Opened
+  readonly #sender: MessageSender<LogToConsensusMessage>
+  readonly #opened: OpenedLogState
   readonly #entries: Iterator<LogEntry, undefined>
   /** An entry that was read and did not fit into the ring. */
   #unsent: LogEntry | undefined
   #stage: 'opened' | 'entries' | 'recovered' | 'done' = 'opened'
 
-  constructor(recovered: Recovered, sender: MessageSender<LogToConsensus>) {
+  constructor(recovered: RecoveredLogState, sender: MessageSender<LogToConsensusMessage>) {
     const { identity, isFresh, snapshot, warnings, hardState } = recovered
     this.#opened = { identity, isFresh, snapshot, warnings, hardState }
     this.#entries = recovered.entries[Symbol.iterator]()

@@ -1,10 +1,10 @@
 /** The worker thread for the write-ahead log: opens the log, writes synchronously, and closes it at the end. */
 import { randomBytes } from 'node:crypto'
 import { createNodeDisk, openLog } from '@cluster/wal'
-import { createLogPart } from './log-part.ts'
+import { createLogWriterStage } from './log-part.ts'
 import type { PipelineMemory } from './pipeline-memory.ts'
-import { runPart } from './run-part.ts'
-import { createWake } from './wake.ts'
+import { runStageBlocking } from './run-part.ts'
+import { createThreadWaker } from './wake.ts'
 
 export type LogWorkerData = {
   readonly role: 'log'
@@ -27,11 +27,11 @@ export type LogLocation = {
  */
 export function runLogWorker({ memory, log: location }: LogWorkerData): void {
   const opened = openLog({ disk: createNodeDisk(), randomBytes, ...location })
-  const part = createLogPart({
+  const part = createLogWriterStage({
     memory,
-    wakes: { consensus: createWake(memory.flushWord, memory.consensusWord) },
+    wakes: { consensus: createThreadWaker(memory.flushWord, memory.consensusWord) },
     monotonicMs: () => performance.now(),
     ...opened,
   })
-  runPart(part, memory.logWord)
+  runStageBlocking(part, memory.logWord)
 }

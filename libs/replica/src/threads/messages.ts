@@ -8,23 +8,23 @@ import type { ProblemsByTopic } from '../problems.ts'
 import type {
   ClockRequest,
   ClockResponse,
-  Exclusion,
+  MemberRejectionReason,
   MembershipView,
-  PeerReport,
   SnapshotPart,
   SnapshotRequest,
+  StateHashAndSkewReport,
 } from '../transport/peers.ts'
 
 /** From the apply thread to the consensus thread. */
-export type ApplyToConsensus =
-  | RecoveryRequest
+export type ApplyToConsensusMessage =
+  | ForceNewClusterRequest
   /** The member list. First sent after the log has been replayed (`recovered`), then whenever it changes. */
   | { readonly type: 'membership'; readonly view: MembershipView }
   /** Starts a ReadIndex round. The next one is sent only after `read-ready`. */
   | { readonly type: 'read-index' }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   /** This member's health, as the apply thread sees it. Sent once a second. */
-  | { readonly type: 'health'; readonly problems: readonly string[]; readonly report: PeerReport }
+  | { readonly type: 'health'; readonly problems: readonly string[]; readonly report: StateHashAndSkewReport }
   /** Sent once a second while the member serves, so that the consensus thread can tell the age of a proposal. */
   | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
   | { readonly type: 'clock-request'; readonly request: ClockRequest }
@@ -33,20 +33,20 @@ export type ApplyToConsensus =
   | { readonly type: 'snapshot-request'; readonly number: number }
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   | { readonly type: 'snapshot-stored'; readonly snapshot: StoredSnapshot }
-  | ReleaseLogMessage
+  | CompactLogMessage
   | Close
 
 /**
  * The steps of `--force-new-cluster`, requested before Raft starts. The consensus thread answers with entries, then
  * `recovered`.
  */
-export type RecoveryRequest =
+export type ForceNewClusterRequest =
   /** Treats the uncommitted tail of the log as committed. */
   { readonly type: 'commit-tail' } | { readonly type: 'append-forced'; readonly change: ConfigurationChange }
 
 /** From the consensus thread to the apply thread. */
-export type ConsensusToApply =
-  | Exclude<LogToConsensus, { readonly type: 'recovered' }>
+export type ConsensusToApplyMessage =
+  | Exclude<LogToConsensusMessage, { readonly type: 'recovered' }>
   /** Follows the committed entries of the recovered log. `lastIndex` includes its uncommitted tail. */
   | { readonly type: 'recovered'; readonly lastIndex: number }
   | { readonly type: 'role'; readonly role: Role }
@@ -54,13 +54,13 @@ export type ConsensusToApply =
   | { readonly type: 'caught-up'; readonly electionMs: number }
   /** All entries that were committed when `read-index` was sent have been delivered. */
   | { readonly type: 'read-ready' }
-  | { readonly type: 'excluded'; readonly why: Exclusion }
+  | { readonly type: 'excluded'; readonly why: MemberRejectionReason }
   | { readonly type: 'findings'; readonly findings: ProblemsByTopic }
   /** The followers' heartbeat statistics. Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }
   /** The members that cannot be reached, or have sent nothing for some seconds. Sent when the list changes. */
   | { readonly type: 'silent-members'; readonly members: readonly MemberId[] }
-  | ({ readonly type: 'peer-report'; readonly from: MemberId } & PeerReport)
+  | ({ readonly type: 'peer-report'; readonly from: MemberId } & StateHashAndSkewReport)
   | { readonly type: 'clock-request'; readonly from: MemberId; readonly request: ClockRequest }
   | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
   | { readonly type: 'snapshot-request'; readonly request: SnapshotRequest }
@@ -75,11 +75,14 @@ export type ConsensusToApply =
   | { readonly type: 'install'; readonly snapshot: LogPosition }
 
 /** From the consensus thread to the log thread. */
-export type ConsensusToLog = { readonly type: 'hard-state'; readonly hardState: HardState } | ReleaseLogMessage | Close
+export type ConsensusToLogMessage =
+  | { readonly type: 'hard-state'; readonly hardState: HardState }
+  | CompactLogMessage
+  | Close
 
 /** From the log thread to the consensus thread, which relays each message to the apply thread. */
-export type LogToConsensus =
-  | { readonly type: 'opened'; readonly opened: Opened }
+export type LogToConsensusMessage =
+  | { readonly type: 'opened'; readonly opened: OpenedLogState }
   /** Follows the last entry that the log held when it was opened. */
   | { readonly type: 'recovered' }
   | Close
@@ -88,7 +91,7 @@ export type LogToConsensus =
 type Close = { readonly type: 'close' }
 
 /** A snapshot is durable, so the log may drop the entries up to `keepAfterIndex`. */
-export type ReleaseLogMessage = {
+export type CompactLogMessage = {
   readonly type: 'release'
   readonly snapshot: LogPosition
   readonly keepAfterIndex: number
@@ -100,7 +103,7 @@ export type LogPosition = { readonly index: number; readonly term: number }
 export type StoredSnapshot = LogPosition & { readonly configuration: Configuration }
 
 /** The contents of the log at the time it was opened, without the entries. */
-export type Opened = {
+export type OpenedLogState = {
   readonly identity: { readonly clusterId: string; readonly memberId: string; readonly extra: string }
   readonly isFresh: boolean
   readonly hardState: HardState

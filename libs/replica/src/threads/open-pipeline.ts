@@ -1,8 +1,8 @@
 /** Opens the log in a directory and the peer port, in worker threads or in this one. */
 import { randomInt } from 'node:crypto'
 import { openLog } from '@cluster/wal'
-import { openSocketPeers } from '../transport/socket-peers.ts'
-import { createLocalPipeline } from './local-pipeline.ts'
+import { openSocketTransport } from '../transport/socket-peers.ts'
+import { createSingleThreadPipeline } from './local-pipeline.ts'
 import type { Pipeline } from './pipeline.ts'
 import { startWorkerPipeline, type WorkerPipelineOptions } from './worker-pipeline.ts'
 
@@ -13,7 +13,7 @@ export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'worker
 }
 
 /** The size limit of an entry's data: a log segment minus its overhead. */
-export const entryBytesMaxOf = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
+export const entryBytesMaxForSegment = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
 
 /** @throws WalError, HttpError; with workers they come through `onFatal` */
 export async function openPipeline({ workerFile, monotonicMs, ...options }: OpenPipelineOptions): Promise<Pipeline> {
@@ -21,9 +21,9 @@ export async function openPipeline({ workerFile, monotonicMs, ...options }: Open
   const origin = randomInt(2 ** 32)
   if (workerFile !== undefined) return startWorkerPipeline({ ...options, workerFile, origin })
   const { log, peerPort, say, founding, timing } = options
-  const peers = peerPort && (await openSocketPeers({ ...peerPort, say }))
+  const peers = peerPort && (await openSocketTransport({ ...peerPort, say }))
   try {
-    const pipeline = createLocalPipeline({ opened: openLog(log), origin, founding, timing, peers, monotonicMs })
+    const pipeline = createSingleThreadPipeline({ opened: openLog(log), origin, founding, timing, peers, monotonicMs })
     const { end } = pipeline
     return Object.assign(pipeline, { end: () => end().finally(peers?.close) })
   } catch (error) {

@@ -1,17 +1,17 @@
 /** Keeps outgoing records in order until the ring has space for them. */
 import type { Entry } from '@cluster/raft'
 import { entryKind } from '../entry.ts'
-import { type ControlMessage, encodeControl, MessageSender, recordKind } from './records.ts'
+import { type ControlMessage, encodeControlMessage, MessageSender, ringRecordKind } from './records.ts'
 import type { RingWriter } from './ring.ts'
 
 /** A queued record. Its data is held by reference until it is written to the ring. */
 type Outgoing =
   | { readonly what: 'entry'; readonly entry: Entry }
-  | { readonly what: 'run'; readonly run: OwnRun }
+  | { readonly what: 'run'; readonly run: CommittedProposalRange }
   | { readonly what: 'message'; readonly kind: number; readonly message: Uint8Array }
 
 /** Local proposals with consecutive numbers that were committed at consecutive indexes. */
-export type OwnRun = {
+export type CommittedProposalRange = {
   readonly firstIndex: number
   readonly term: number
   readonly firstNumber: number
@@ -44,7 +44,7 @@ export class Outbox<Message extends ControlMessage = never> {
   }
 
   send(message: Message): void {
-    this.#push({ what: 'message', kind: recordKind.control, message: encodeControl(message) })
+    this.#push({ what: 'message', kind: ringRecordKind.control, message: encodeControlMessage(message) })
   }
 
   sendEntry(entry: Entry): void {
@@ -53,11 +53,11 @@ export class Outbox<Message extends ControlMessage = never> {
 
   /** Queues the content of an `entry` record from another ring, without a copy. */
   relayEntry(record: Uint8Array): void {
-    this.#push({ what: 'message', kind: recordKind.entry, message: record })
+    this.#push({ what: 'message', kind: ringRecordKind.entry, message: record })
   }
 
   /** Queues a range of committed local proposals. The caller may extend the range until the next `flush`. */
-  sendRun(run: OwnRun): void {
+  sendRun(run: CommittedProposalRange): void {
     this.#push({ what: 'run', run })
   }
 

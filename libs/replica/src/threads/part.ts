@@ -1,5 +1,5 @@
 /** One stage of the write pipeline: Raft consensus, or log writing. A worker thread or the local event loop runs it. */
-export interface Part {
+export interface PipelineStage {
   /** Does up to a few milliseconds of pending work. Returns false if there was none. */
   step(): boolean
   /** Whether input is waiting. The thread checks this just before it sleeps, so that no wake-up is lost. */

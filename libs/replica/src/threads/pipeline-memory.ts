@@ -1,10 +1,10 @@
 /** The memory that the apply, consensus and log threads share: four ring buffers, futex words, and a few metrics. */
 import { createRingMemory, type RingMemory } from './ring.ts'
-import { createWakeMemory } from './wake.ts'
-import { withdrawnFlagCount } from './withdrawn-proposals.ts'
+import { createFutexWord } from './wake.ts'
+import { cancelledProposalFlagsMax } from './withdrawn-proposals.ts'
 
 /** The ring sizes, each a power of two. Proposals that do not fit wait in the apply thread. */
-export type PipelineSizes = {
+export type RingBufferSizes = {
   /** For proposals on their way to the consensus thread. */
   readonly proposalsBytes: number
   /** For entries on their way to the log thread. */
@@ -13,7 +13,7 @@ export type PipelineSizes = {
   readonly committedBytes: number
 }
 
-export const defaultPipelineSizes: PipelineSizes = {
+export const defaultRingBufferSizes: RingBufferSizes = {
   proposalsBytes: 8 * 1024 * 1024,
   appendsBytes: 8 * 1024 * 1024,
   committedBytes: 1024 * 1024,
@@ -42,7 +42,7 @@ export type PipelineMemory = {
 }
 
 /** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
-export const controlWord = {
+export const sharedControlWordIndex = {
   /** How many records the log thread has made durable since the start, modulo 2^32. */
   durableCount: 0,
   /** 1: the disk has room for client writes. */
@@ -56,54 +56,57 @@ export const controlWord = {
 } as const
 
 /** The number of flush measurements that are buffered for the apply thread. */
-export const flushesKept = 4096
+export const flushSamplesMax = 4096
 
 /** Allocates the memory. All zeros is the valid initial state. */
-export function createPipelineMemory(sizes: PipelineSizes, kind: 'shared' | 'local'): PipelineMemory {
+export function createPipelineMemory(sizes: RingBufferSizes, kind: 'shared' | 'local'): PipelineMemory {
   return {
     proposals: createRingMemory(sizes.proposalsBytes, kind),
     appends: createRingMemory(sizes.appendsBytes, kind),
     recovered: createRingMemory(sizes.committedBytes, kind),
     committed: createRingMemory(sizes.committedBytes, kind),
-    applyWord: createWakeMemory(),
-    consensusWord: createWakeMemory(),
-    flushWord: createWakeMemory(),
-    logWord: createWakeMemory(),
+    applyWord: createFutexWord(),
+    consensusWord: createFutexWord(),
+    flushWord: createFutexWord(),
+    logWord: createFutexWord(),
     control: new SharedArrayBuffer(512),
-    flushes: new SharedArrayBuffer(flushesKept * 8),
-    withdrawn: new SharedArrayBuffer(withdrawnFlagCount),
+    flushes: new SharedArrayBuffer(flushSamplesMax * 8),
+    withdrawn: new SharedArrayBuffer(cancelledProposalFlagsMax),
   }
 }
 
 /** One flush of the log: how long the sync took, how many entries it made durable. */
-export type Flush = { readonly seconds: number; readonly entries: number }
+export type LogFlushSample = { readonly seconds: number; readonly entries: number }
 
-/** Stores a flush measurement for `createFlushReader`. */
-export function writeFlush(flushes: Float32Array, control: Int32Array, flush: Flush): void {
-  const count = Atomics.load(control, controlWord.flushCount)
-  const at = (count & (flushesKept - 1)) * 2
+/** Stores a flush measurement for `createFlushSampleReader`. */
+export function recordFlushSample(flushes: Float32Array, control: Int32Array, flush: LogFlushSample): void {
+  const count = Atomics.load(control, sharedControlWordIndex.flushCount)
+  const at = (count & (flushSamplesMax - 1)) * 2
   flushes[at] = flush.seconds
   flushes[at + 1] = flush.entries
-  Atomics.store(control, controlWord.flushCount, (count + 1) | 0)
+  Atomics.store(control, sharedControlWordIndex.flushCount, (count + 1) | 0)
 }
 
 /** Returns a function that tells how long the latest flush took, in seconds; 0 before the first. */
-export function createLatestFlushReader({ flushes, control }: PipelineMemory): () => number {
+export function createLastFlushTimeReader({ flushes, control }: PipelineMemory): () => number {
   const values = new Float32Array(flushes)
   const words = new Int32Array(control)
-  return () => values[((Atomics.load(words, controlWord.flushCount) - 1) & (flushesKept - 1)) * 2] ?? 0
+  return () => values[((Atomics.load(words, sharedControlWordIndex.flushCount) - 1) & (flushSamplesMax - 1)) * 2] ?? 0
 }
 
-/** Returns a function that reports each flush since its last call, at most the last `flushesKept`. */
-export function createFlushReader({ flushes, control }: PipelineMemory): (each: (flush: Flush) => void) => void {
+/** Returns a function that reports each flush since its last call, at most the last `flushSamplesMax`. */
+export function createFlushSampleReader({
+  flushes,
+  control,
+}: PipelineMemory): (each: (flush: LogFlushSample) => void) => void {
   const values = new Float32Array(flushes)
   const words = new Int32Array(control)
   let taken = 0
   return (each) => {
-    const count = Atomics.load(words, controlWord.flushCount)
-    const waiting = Math.min((count - taken) >>> 0, flushesKept)
+    const count = Atomics.load(words, sharedControlWordIndex.flushCount)
+    const waiting = Math.min((count - taken) >>> 0, flushSamplesMax)
     for (let left = waiting; left > 0; left--) {
-      const at = ((count - left) & (flushesKept - 1)) * 2
+      const at = ((count - left) & (flushSamplesMax - 1)) * 2
       each({ seconds: values[at] ?? 0, entries: values[at + 1] ?? 0 })
     }
     taken = count

@@ -6,7 +6,7 @@ import { assert } from '@cluster/prelude'
 import type { RingReader, RingWriter } from './ring.ts'
 
 /** The kinds of records. Numbers are little endian. */
-export const recordKind = {
+export const ringRecordKind = {
   /** A proposal, sent from the apply thread to the consensus thread. */
   proposal: 1,
   /** A log entry: index, term and kind as 8-byte floats, then the data. */
@@ -27,8 +27,8 @@ export type ControlMessage = { readonly type: string; readonly data?: Uint8Array
 const moreFlag = 1
 
 /** Index, term and kind before the data of an entry. */
-export const entryHeadBytes = 24
-export const ownRunBytes = 24
+export const entryRecordHeaderBytes = 24
+export const proposalRangeRecordBytes = 24
 
 /**
  * Writes messages into a ring: a small one as one record, a large one in pieces as space becomes free. While `isBusy`,
@@ -71,40 +71,40 @@ export class MessageSender<Message extends ControlMessage = never> {
 
   /** Sends a control message and publishes it. Returns false, and sends nothing, if the ring is full. */
   post(message: Message): boolean {
-    if (!this.resume() || !this.send(recordKind.control, encodeControl(message))) return false
+    if (!this.resume() || !this.send(ringRecordKind.control, encodeControlMessage(message))) return false
     this.publish()
     return true
   }
 
   /** Sends an entry, without an intermediate copy if it fits into one record. Returns false if the ring is full. */
   sendEntry(index: number, term: number, kind: number, data: Uint8Array): boolean {
-    const sizeBytes = entryHeadBytes + data.length
+    const sizeBytes = entryRecordHeaderBytes + data.length
     if (sizeBytes > this.#writer.recordSizeBytesMax) {
       const message = new Uint8Array(sizeBytes)
       writeEntryHead(new DataView(message.buffer), 0, index, term, kind)
-      message.set(data, entryHeadBytes)
-      return this.send(recordKind.entry, message)
+      message.set(data, entryRecordHeaderBytes)
+      return this.send(ringRecordKind.entry, message)
     }
     assert(this.#rest === undefined, 'one message at a time')
     const offset = this.#reserve(sizeBytes)
     if (offset === -1) return false
     writeEntryHead(this.#writer.view, offset, index, term, kind)
-    this.#writer.bytes.set(data, offset + entryHeadBytes)
-    this.#writer.commit(sizeBytes, recordKind.entry, 0)
+    this.#writer.bytes.set(data, offset + entryRecordHeaderBytes)
+    this.#writer.commit(sizeBytes, ringRecordKind.entry, 0)
     return true
   }
 
   /** Sends a run of committed local proposals by number. Returns false if the ring is full. */
   sendOwnRun(firstIndex: number, term: number, firstNumber: number, count: number): boolean {
     assert(this.#rest === undefined, 'one message at a time')
-    const offset = this.#reserve(ownRunBytes)
+    const offset = this.#reserve(proposalRangeRecordBytes)
     if (offset === -1) return false
     const { view } = this.#writer
     view.setFloat64(offset, firstIndex, true)
     view.setFloat64(offset + 8, term, true)
     view.setUint32(offset + 16, firstNumber, true)
     view.setUint32(offset + 20, count, true)
-    this.#writer.commit(ownRunBytes, recordKind.ownRun, 0)
+    this.#writer.commit(proposalRangeRecordBytes, ringRecordKind.ownRun, 0)
     return true
   }
 
@@ -199,7 +199,7 @@ export class MessageReceiver<Message extends ControlMessage = never> {
 
   /** A copy of the control message that `next` found. It is not validated: both ends of a ring share one message type. */
   message(): Message {
-    assert(this.kind === recordKind.control, `expected a control message, found a record of kind ${this.kind}`)
+    assert(this.kind === ringRecordKind.control, `expected a control message, found a record of kind ${this.kind}`)
     // TextDecoder does not accept shared memory.
     const bytes = this.content().slice()
     const jsonEnd = lengthBytes + this.view.getUint32(this.offset, true)
@@ -226,7 +226,7 @@ const fromUtf8 = new TextDecoder()
 const lengthBytes = 4
 
 /** The content of a `control` record. */
-export function encodeControl({ data, ...fields }: ControlMessage): Uint8Array {
+export function encodeControlMessage({ data, ...fields }: ControlMessage): Uint8Array {
   const json = toUtf8.encode(JSON.stringify(data === undefined ? fields : { ...fields, data: true }))
   const bytes = new Uint8Array(lengthBytes + json.length + (data?.length ?? 0))
   new DataView(bytes.buffer).setUint32(0, json.length, true)

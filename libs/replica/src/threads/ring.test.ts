@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { createRingMemory, RingReader, RingWriter } from './ring.ts'
-import type { Wake } from './wake.ts'
+import type { ThreadWaker } from './wake.ts'
 
-const countingWake = (): Wake & { calls: number } => {
+const countingWake = (): ThreadWaker & { calls: number } => {
   const wake = {
     calls: 0,
     signal: () => {

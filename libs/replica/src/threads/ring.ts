@@ -4,7 +4,7 @@
  * in place. Positions are byte counts modulo 2^32.
  */
 import { assert } from '@cluster/prelude'
-import type { Wake } from './wake.ts'
+import type { ThreadWaker } from './wake.ts'
 
 /** The memory of one ring: a head of control words, then the records. Shared between threads or not. */
 export type RingMemory = ArrayBuffer | SharedArrayBuffer
@@ -48,13 +48,13 @@ export class RingWriter {
   readonly recordSizeBytesMax: number
   readonly #control: Int32Array
   readonly #capacity: number
-  readonly #consumer: Wake
+  readonly #consumer: ThreadWaker
   #position = 0
   #published = 0
   #freed = 0
   #isWaiting = false
 
-  constructor(memory: RingMemory, consumer: Wake) {
+  constructor(memory: RingMemory, consumer: ThreadWaker) {
     this.#control = new Int32Array(memory, 0, controlBytes / 4)
     this.bytes = new Uint8Array(memory, controlBytes)
     this.view = new DataView(memory, controlBytes)
@@ -130,12 +130,12 @@ export class RingReader {
   sizeBytes = 0
   readonly #control: Int32Array
   readonly #mask: number
-  readonly #producer: Wake
+  readonly #producer: ThreadWaker
   #position = 0
   #published = 0
   #freed = 0
 
-  constructor(memory: RingMemory, producer: Wake) {
+  constructor(memory: RingMemory, producer: ThreadWaker) {
     this.#control = new Int32Array(memory, 0, controlBytes / 4)
     this.bytes = new Uint8Array(memory, controlBytes)
     this.view = new DataView(memory, controlBytes)

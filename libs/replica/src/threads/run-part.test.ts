@@ -1,15 +1,18 @@
 import { describe, expect, it } from 'vitest'
-import type { Part } from './part.ts'
-import { runPartOnEventLoop } from './run-part.ts'
-import { createWake, createWakeMemory } from './wake.ts'
+import type { PipelineStage } from './part.ts'
+import { runStageOnEventLoop } from './run-part.ts'
+import { createFutexWord, createThreadWaker } from './wake.ts'
 
 /** Runs a part whose work is a queue of callbacks. `sleepMs` is an hour, so a lost wake-up makes the test time out. */
-function start(overrides: Partial<Part> = {}, flushWait = { isWorthwhile: () => false, block: (): void => undefined }) {
+function start(
+  overrides: Partial<PipelineStage> = {},
+  flushWait = { isWorthwhile: () => false, block: (): void => undefined },
+) {
   const queue: (() => void)[] = []
-  const memory = createWakeMemory()
+  const memory = createFutexWord()
   let isOver = false
   let notifyInput = (): void => undefined
-  const part: Part = {
+  const part: PipelineStage = {
     step: () => {
       const work = queue.shift()
       work?.()
@@ -22,7 +25,7 @@ function start(overrides: Partial<Part> = {}, flushWait = { isWorthwhile: () => 
       return isOver
     },
   }
-  const ended = runPartOnEventLoop(part, memory, {
+  const ended = runStageOnEventLoop(part, memory, {
     flushWait,
     onInput: (callback) => {
       notifyInput = callback
@@ -31,10 +34,10 @@ function start(overrides: Partial<Part> = {}, flushWait = { isWorthwhile: () => 
   const finish = (): void => {
     isOver = true
   }
-  return { queue, ended, finish, notifyInput, signal: createWake(memory).signal }
+  return { queue, ended, finish, notifyInput, signal: createThreadWaker(memory).signal }
 }
 
-describe('runPartOnEventLoop', () => {
+describe('runStageOnEventLoop', () => {
   it('steps for signals and for socket input, in any order', async () => {
     const { queue, ended, finish, notifyInput, signal } = start()
     for (const wake of [signal, notifyInput, notifyInput, signal, signal]) {
@@ -87,7 +90,7 @@ describe('runPartOnEventLoop', () => {
 
   it('does not wait while steps find work, even if its time for blocking has run out', async () => {
     const { queue, ended, finish, signal } = start({ hasWork: () => false, sleepMs: () => Number.POSITIVE_INFINITY })
-    const slowStep = (): void => void Atomics.wait(new Int32Array(createWakeMemory()), 0, 0, 15)
+    const slowStep = (): void => void Atomics.wait(new Int32Array(createFutexWord()), 0, 0, 15)
     queue.push(...Array.from({ length: 18 }, () => slowStep), finish)
     signal()
     await expect(ended).resolves.toBeUndefined()

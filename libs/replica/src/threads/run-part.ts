@@ -4,15 +4,15 @@
  *
  * @see docs/decisions/005-one-process-three-threads.md for what a wake-up costs
  */
-import type { FlushWait } from './flush-wait.ts'
-import type { Part } from './part.ts'
-import { sleep, sleepAsync } from './wake.ts'
+import type { LogFlushWaiter } from './flush-wait.ts'
+import type { PipelineStage } from './part.ts'
+import { sleepUntilWoken, waitForWakeAsync } from './wake.ts'
 
 /** Runs a pipeline stage until it ends, and blocks the thread whenever the stage has no work. */
-export function runPart(part: Part, wordMemory: SharedArrayBuffer): void {
+export function runStageBlocking(part: PipelineStage, wordMemory: SharedArrayBuffer): void {
   const word = new Int32Array(wordMemory)
   while (!part.isOver) {
-    if (!part.step()) sleep(word, part.hasWork, part.sleepMs())
+    if (!part.step()) sleepUntilWoken(word, part.hasWork, part.sleepMs())
   }
 }
 
@@ -24,12 +24,12 @@ const blockingMsMax = 10
 type EventLoopOptions = {
   /** Registers the callback for input that arrives through the event loop. */
   readonly onInput: (callback: () => void) => void
-  readonly flushWait: FlushWait
+  readonly flushWait: LogFlushWaiter
 }
 
 /** Runs a pipeline stage on the event loop, for a thread that also has sockets. Rejects if a step throws. */
-export function runPartOnEventLoop(
-  part: Part,
+export function runStageOnEventLoop(
+  part: PipelineStage,
   wordMemory: SharedArrayBuffer,
   { onInput, flushWait }: EventLoopOptions,
 ): Promise<void> {
@@ -73,7 +73,7 @@ export function runPartOnEventLoop(
       }
       if (isWaiting) return
       isWaiting = true
-      sleepAsync(word, part.hasWork, onWake)
+      waitForWakeAsync(word, part.hasWork, onWake)
     }
 
     const awaitFlush = (): void => {
@@ -114,12 +114,12 @@ export function runPartOnEventLoop(
  * Runs the stage with blocking waits in a one-member cluster, which has no timers or peers. Its work comes from another
  * thread, and a blocking wait costs one system call where the event loop makes three.
  */
-function runBlocking(part: Part, word: Int32Array): void {
+function runBlocking(part: PipelineStage, word: Int32Array): void {
   let untilMs: number | undefined
   while (part.sleepMs() === Number.POSITIVE_INFINITY && !part.isOver) {
     const nowMs = performance.now()
     untilMs ??= nowMs + blockingMsMax
     if (nowMs >= untilMs) return
-    if (!part.step()) sleep(word, part.hasWork, untilMs - nowMs)
+    if (!part.step()) sleepUntilWoken(word, part.hasWork, untilMs - nowMs)
   }
 }

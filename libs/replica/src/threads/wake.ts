@@ -6,7 +6,7 @@
 /// <reference lib="es2024.sharedmemory" />
 
 /** Wakes a sleeping thread, or a stage in this thread, because it has work. Cheap if it is awake. */
-export interface Wake {
+export interface ThreadWaker {
   signal(): void
 }
 
@@ -14,10 +14,10 @@ const awake = 0
 const asleep = 1
 
 /** Allocates the shared 32-bit word on which one thread sleeps, like a futex. */
-export const createWakeMemory = (): SharedArrayBuffer => new SharedArrayBuffer(4)
+export const createFutexWord = (): SharedArrayBuffer => new SharedArrayBuffer(4)
 
 /** Creates a waker for a thread that may sleep on any of these futex words. */
-export function createWake(...memories: readonly SharedArrayBuffer[]): Wake {
+export function createThreadWaker(...memories: readonly SharedArrayBuffer[]): ThreadWaker {
   const words = memories.map((memory) => new Int32Array(memory))
   return {
     signal: () => {
@@ -36,7 +36,7 @@ export function createWake(...memories: readonly SharedArrayBuffer[]): Wake {
  *
  * @param timeoutMs `Infinity` for no limit
  */
-export function sleep(word: Int32Array, hasWork: () => boolean, timeoutMs: number): void {
+export function sleepUntilWoken(word: Int32Array, hasWork: () => boolean, timeoutMs: number): void {
   Atomics.store(word, 0, asleep)
   if (!hasWork()) Atomics.wait(word, 0, asleep, timeoutMs)
   Atomics.store(word, 0, awake)
@@ -46,7 +46,7 @@ export function sleep(word: Int32Array, hasWork: () => boolean, timeoutMs: numbe
  * Waits without blocking the event loop: calls back once, asynchronously, when another thread signals the futex word
  * or if there is work already.
  */
-export function sleepAsync(word: Int32Array, hasWork: () => boolean, onWake: () => void): void {
+export function waitForWakeAsync(word: Int32Array, hasWork: () => boolean, onWake: () => void): void {
   Atomics.store(word, 0, asleep)
   if (hasWork()) {
     Atomics.store(word, 0, awake)

@@ -4,9 +4,9 @@
  */
 
 /** The limit for pending proposals, and a power of two. Proposal numbers wrap around it. */
-export const withdrawnFlagCount = 65_536
+export const cancelledProposalFlagsMax = 65_536
 
-export class WithdrawnProposals {
+export class CancelledProposalFlags {
   readonly #flags: Uint8Array
 
   constructor(memory: SharedArrayBuffer) {
@@ -18,14 +18,14 @@ export class WithdrawnProposals {
    * thread.
    */
   clear(number: number): void {
-    this.#flags[number & (withdrawnFlagCount - 1)] = 0
+    this.#flags[number & (cancelledProposalFlagsMax - 1)] = 0
   }
 
   add(number: number): void {
-    Atomics.store(this.#flags, number & (withdrawnFlagCount - 1), 1)
+    Atomics.store(this.#flags, number & (cancelledProposalFlagsMax - 1), 1)
   }
 
   has(number: number): boolean {
-    return Atomics.load(this.#flags, number & (withdrawnFlagCount - 1)) === 1
+    return Atomics.load(this.#flags, number & (cancelledProposalFlagsMax - 1)) === 1
   }
 }

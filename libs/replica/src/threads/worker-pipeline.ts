@@ -3,22 +3,22 @@ import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
 import type { ElectionTiming } from '../consensus/timing.ts'
 import { ReplicaError } from '../errors.ts'
-import type { ConsensusWorkerData, PeerPort } from './consensus-worker.ts'
+import type { ConsensusWorkerData, PeerListenerOptions } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
 import type { LogLocation, LogWorkerData } from './log-worker.ts'
-import type { ConsensusToApply } from './messages.ts'
+import type { ConsensusToApplyMessage } from './messages.ts'
 import type { Pipeline } from './pipeline.ts'
 import {
-  controlWord,
-  createFlushReader,
+  createFlushSampleReader,
   createPipelineMemory,
-  defaultPipelineSizes,
-  type PipelineSizes,
+  defaultRingBufferSizes,
+  type RingBufferSizes,
+  sharedControlWordIndex,
 } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
-import { createWake, sleepAsync } from './wake.ts'
-import { WithdrawnProposals } from './withdrawn-proposals.ts'
+import { createThreadWaker, waitForWakeAsync } from './wake.ts'
+import { CancelledProposalFlags } from './withdrawn-proposals.ts'
 
 export type WorkerPipelineOptions = {
   /** The built file of `src/worker.ts`. */
@@ -26,11 +26,11 @@ export type WorkerPipelineOptions = {
   readonly log: LogLocation
   /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
   readonly origin: number
-  readonly sizes?: PipelineSizes | undefined
+  readonly sizes?: RingBufferSizes | undefined
   /** The bootstrap entry (the initial members), used if the log is new. Null: this member joins an existing cluster. */
   readonly founding: Uint8Array | null
   /** Where to listen for other members. */
-  readonly peerPort?: PeerPort | undefined
+  readonly peerPort?: PeerListenerOptions | undefined
   readonly timing?: ElectionTiming | undefined
   /** Logs a line about other members for the operator. */
   readonly say: (text: string) => void
@@ -41,7 +41,7 @@ export function startWorkerPipeline({
   workerFile,
   log,
   origin,
-  sizes = defaultPipelineSizes,
+  sizes = defaultRingBufferSizes,
   founding,
   peerPort,
   timing,
@@ -50,8 +50,8 @@ export function startWorkerPipeline({
   const memory = createPipelineMemory(sizes, 'shared')
   const control = new Int32Array(memory.control)
   const applyWord = new Int32Array(memory.applyWord)
-  const consensusWake = createWake(memory.consensusWord)
-  const logWake = createWake(memory.logWord)
+  const consensusWake = createThreadWaker(memory.consensusWord)
+  const logWake = createThreadWaker(memory.logWord)
 
   let failure: Error | undefined
   let onFatal: ((error: Error) => void) | undefined
@@ -84,7 +84,7 @@ export function startWorkerPipeline({
   ]
 
   const proposals = new RingWriter(memory.proposals, consensusWake)
-  const committed = new MessageReceiver<ConsensusToApply>(new RingReader(memory.committed, consensusWake))
+  const committed = new MessageReceiver<ConsensusToApplyMessage>(new RingReader(memory.committed, consensusWake))
   const hasWork = (): boolean => committed.reader.hasNext() || proposals.hasRoomAgain()
   return {
     origin,
@@ -92,15 +92,15 @@ export function startWorkerPipeline({
     sender: new MessageSender(proposals),
     committed,
     get hasRoom() {
-      return Atomics.load(control, controlWord.hasRoom) === 1
+      return Atomics.load(control, sharedControlWordIndex.hasRoom) === 1
     },
-    withdrawBefore: (number) => void Atomics.store(control, controlWord.failedBefore, number),
-    withdrawn: new WithdrawnProposals(memory.withdrawn),
-    takeFlushes: createFlushReader(memory),
+    withdrawBefore: (number) => void Atomics.store(control, sharedControlWordIndex.failedBefore, number),
+    withdrawn: new CancelledProposalFlags(memory.withdrawn),
+    takeFlushes: createFlushSampleReader(memory),
     expectEnd: () => {
       isClosing = true
     },
-    whenWork: (callback) => sleepAsync(applyWord, hasWork, callback),
+    whenWork: (callback) => waitForWakeAsync(applyWord, hasWork, callback),
     onFatal: (callback) => {
       onFatal = callback
       if (failure !== undefined) callback(failure)
@@ -108,7 +108,7 @@ export function startWorkerPipeline({
     end: async () => {
       isClosing = true
       isEnded = true
-      Atomics.store(control, controlWord.stop, 1)
+      Atomics.store(control, sharedControlWordIndex.stop, 1)
       consensusWake.signal()
       logWake.signal()
       const ended = Promise.all(workers.map(({ exited }) => exited))

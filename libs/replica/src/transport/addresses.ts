@@ -18,7 +18,7 @@ const ownListedUrls = ({ self, members }: MemberList): readonly string[] =>
   members.find(({ id }) => id === self)?.peerUrls ?? []
 
 /** Whether the member list has none of the URLs that this member is configured with. */
-export function hasMoved(list: MemberList, { own }: ConfiguredUrls): boolean {
+export function hasOwnPeerUrlChanged(list: MemberList, { own }: ConfiguredUrls): boolean {
   const listed = ownListedUrls(list)
   return listed.length > 0 && own.length > 0 && !own.some((url) => listed.includes(url))
 }
@@ -28,9 +28,9 @@ export function hasMoved(list: MemberList, { own }: ConfiguredUrls): boolean {
  * outdated.
  */
 export const configuredPeerUrls = (list: MemberList, configured: ConfiguredUrls): readonly string[] =>
-  hasMoved(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
+  hasOwnPeerUrlChanged(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 
 /** The warning of a member whose peer URL has changed, and that reaches no leader. */
-export const movedFindings = (list: MemberList, { own }: ConfiguredUrls): ProblemsByTopic => ({
+export const changedPeerUrlProblem = (list: MemberList, { own }: ConfiguredUrls): ProblemsByTopic => ({
   address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
 })

@@ -1,15 +1,15 @@
 import { emptyConfiguration } from '@cluster/raft'
 import { expect, it } from 'vitest'
 import { forkIncarnation } from '../incarnation.ts'
-import { checkHandshake, exclusionIn } from './handshake.ts'
-import { PeerLogs } from './peer-logs.ts'
+import { checkHandshake, parseRejectionReason } from './handshake.ts'
+import { PeerLogLossDetector } from './peer-logs.ts'
 
 const founded = '1000-ab'
 const view = {
   ...{ self: 'a', clusterId: 'c1', incarnation: forkIncarnation(founded, 1), configuration: emptyConfiguration },
   ...{ members: [], removed: ['gone'], rendered: '[]' },
 }
-const logs = new PeerLogs({ b: { incarnation: 'aa', origin: '1', term: 3, index: 40 } })
+const logs = new PeerLogLossDetector({ b: { incarnation: 'aa', origin: '1', term: 3, index: 40 } })
 
 const check = (from: string, incarnation: string, logState = 'aa 3 40') => {
   const stream = { 'x-format': '2', 'x-cluster': 'c1', 'x-from': from, 'x-to': 'a', 'x-origin': '2' }
@@ -32,5 +32,5 @@ it.each([
 ])('a member that is refused for its log, which %s (%j), concludes %s', (_, log, why) => {
   const refusal = check('b', view.incarnation, 'aa 3 39')
   expect(refusal?.status).toBe(409)
-  expect(refusal && exclusionIn(refusal, { self: 'b', clusterId: 'c1', isLogEmpty: false, log })).toBe(why)
+  expect(refusal && parseRejectionReason(refusal, { self: 'b', clusterId: 'c1', isLogEmpty: false, log })).toBe(why)
 })

@@ -1,24 +1,29 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
 import type { FrameHeaders } from '@cluster/http'
-import { foundingOf, isFoundedBefore } from '../incarnation.ts'
-import { type ClaimedLog, hasLost, type LogState, type PeerLogs } from './peer-logs.ts'
+import { isOlderIncarnation, stripIncarnationForkSuffix } from '../incarnation.ts'
+import {
+  hasLogRegressed,
+  type PeerLogLossDetector,
+  type PeerLogPosition,
+  type ReportedLogPosition,
+} from './peer-logs.ts'
 import { supportedVersions } from './peer-wire.ts'
-import type { Exclusion, MembershipView } from './peers.ts'
+import type { MemberRejectionReason, MembershipView } from './peers.ts'
 
-export const protocol = 'cluster-peer'
+export const peerProtocolName = 'cluster-peer'
 
 /** The HTTP status for another format version, cluster or member. */
-export const mismatchStatus = 412
+export const handshakeMismatchHttpStatus = 412
 
 /** The reasons for which a peer rejects this member's handshake: removed, or log lost. */
-type Refused = Exclude<Exclusion, 'refounded'>
+type Refused = Exclude<MemberRejectionReason, 'refounded'>
 
 const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Refused, number>
 
 /** In a handshake rejection, this text precedes the log ID, term and index that the rejected member had before. */
 const earlierLogPrefix = ', which had incarnation, term and index '
 
-export type Refusal = {
+export type HandshakeRejection = {
   readonly status: number
   readonly reason: string
   /** Shown in the status of the member that refuses. */
@@ -26,7 +31,7 @@ export type Refusal = {
 }
 
 /** The body names member and cluster, so that an unrelated server's 409 or 410 does not make a member shut down. */
-const exclusion = (why: Refused, member: string, clusterId: string): Refusal => ({
+const exclusion = (why: Refused, member: string, clusterId: string): HandshakeRejection => ({
   status: exclusionStatus[why],
   reason:
     why === 'removed'
@@ -37,18 +42,18 @@ const exclusion = (why: Refused, member: string, clusterId: string): Refusal => 
 /**
  * The handshake headers with the sender's log ID, term, last index and process ID, from which a peer detects data loss.
  */
-export const logHeaders = ({ incarnation, term, index, origin }: ClaimedLog) => ({
+export const encodeRaftLogStateHeaders = ({ incarnation, term, index, origin }: ReportedLogPosition) => ({
   'X-Log-State': `${incarnation} ${term} ${index}`,
   'X-Origin': origin,
 })
 
 /** Parses the sender's log ID, term and last index from its handshake headers. Undefined if they are missing. */
-export function claimedLogOf(headers: FrameHeaders): ClaimedLog | undefined {
+export function decodeRaftLogStateHeaders(headers: FrameHeaders): ReportedLogPosition | undefined {
   const state = parseLogState(String(headers['x-log-state']))
   return state && { ...state, origin: printable(headers['x-origin']) }
 }
 
-function parseLogState(text: string): LogState | undefined {
+function parseLogState(text: string): PeerLogPosition | undefined {
   const [, incarnation, term, index] = /^(\w{1,64}) (\d{1,16}) (\d{1,16})$/.exec(text) ?? []
   return incarnation === undefined ? undefined : { incarnation, term: Number(term), index: Number(index) }
 }
@@ -57,33 +62,33 @@ function parseLogState(text: string): LogState | undefined {
 export function checkHandshake(
   headers: FrameHeaders,
   view: MembershipView,
-  logs: Pick<PeerLogs, 'findLoss'>,
-): Refusal | undefined {
+  logs: Pick<PeerLogLossDetector, 'findLoss'>,
+): HandshakeRejection | undefined {
   const { self, clusterId } = view
   const from = String(headers['x-from'])
   if (headers['x-cluster'] !== clusterId) {
     const peer = `member ${printable(from)} of cluster ${printable(headers['x-cluster'])} at ${printable(headers['x-urls'])}`
     const problem = `a peer of another cluster was refused: ${peer}; check its flags and its data directory`
-    return { status: mismatchStatus, reason: `this member belongs to cluster ${clusterId}`, problem }
+    return { status: handshakeMismatchHttpStatus, reason: `this member belongs to cluster ${clusterId}`, problem }
   }
-  if (headers['x-to'] !== self) return { status: mismatchStatus, reason: `this is member ${self}` }
+  if (headers['x-to'] !== self) return { status: handshakeMismatchHttpStatus, reason: `this is member ${self}` }
   const version = Number(headers['x-format'])
   if (!supportedVersions.includes(version)) {
     const known = supportedVersions.join(' and ')
     const reason = `format version ${version}; this member knows ${known}: upgrade one release at a time`
-    return { status: mismatchStatus, reason }
+    return { status: handshakeMismatchHttpStatus, reason }
   }
   const founded = compareIncarnations(headers, view)
   const [peer, own] = [`member ${printable(from)}`, `member ${self}`]
   if (founded === 'earlier' || founded === 'later') {
     const [newer, older] = founded === 'earlier' ? [own, peer] : [peer, own]
     const reason = `two clusters have the same ID: that of ${newer} was founded anew, on empty data directories; ${older} has the older data, keep its directory`
-    return { status: mismatchStatus, reason, problem: reason }
+    return { status: handshakeMismatchHttpStatus, reason, problem: reason }
   }
   if (view.removed.includes(from)) return exclusion('removed', from, clusterId)
   if (founded === 'forked') {
     const reason = `two clusters have the same ID: a forced new cluster has separated ${own} from ${peer}; keep both directories`
-    return { status: mismatchStatus, reason, problem: reason }
+    return { status: handshakeMismatchHttpStatus, reason, problem: reason }
   }
   // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
   const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
@@ -91,7 +96,7 @@ export function checkHandshake(
   const cameBack = (directory: string): string => `${peer} came back with ${directory}: replace it by a new member`
   const emptied = cameBack('an empty data directory')
   if (headers['x-log'] === 'empty' && hasStarted) return { ...lostLog, problem: emptied }
-  const claimed = claimedLogOf(headers)
+  const claimed = decodeRaftLogStateHeaders(headers)
   const known = claimed && logs.findLoss(from, claimed)
   if (claimed === undefined || known === undefined) return undefined
   const isOlderCopy = claimed.incarnation === known.incarnation
@@ -116,25 +121,25 @@ export function compareIncarnations(
   const theirs = headers['x-incarnation']
   if (headers['x-cluster'] !== clusterId || headers['x-to'] !== self) return undefined
   if (typeof theirs !== 'string' || incarnation === undefined || theirs === incarnation) return undefined
-  if (foundingOf(theirs) === foundingOf(incarnation)) return 'forked'
-  return isFoundedBefore(theirs, incarnation) ? 'earlier' : 'later'
+  if (stripIncarnationForkSuffix(theirs) === stripIncarnationForkSuffix(incarnation)) return 'forked'
+  return isOlderIncarnation(theirs, incarnation) ? 'earlier' : 'later'
 }
 
 /**
  * Parses why a peer rejected this member's handshake. `lost-log` is believed only if this member's own log confirms it.
  */
-export function exclusionIn(
-  { status, reason }: Refusal,
+export function parseRejectionReason(
+  { status, reason }: HandshakeRejection,
   sender: {
     readonly self: string
     readonly clusterId: string
     readonly isLogEmpty: boolean
-    readonly log: LogState | undefined
+    readonly log: PeerLogPosition | undefined
   },
-): Exclusion | undefined {
+): MemberRejectionReason | undefined {
   const [head, earlierLog = ''] = reason.split(earlierLogPrefix)
   const earlier = parseLogState(earlierLog)
-  const isLost = earlier !== undefined && sender.log !== undefined && hasLost(sender.log, earlier)
+  const isLost = earlier !== undefined && sender.log !== undefined && hasLogRegressed(sender.log, earlier)
   const possible: readonly Refused[] = sender.isLogEmpty || isLost ? ['removed', 'lost-log'] : ['removed']
   return possible.find((why) => {
     const expected = exclusion(why, sender.self, sender.clusterId)

@@ -1,10 +1,10 @@
 /** The streams from other members to this one: accepts or refuses them, and decodes their frames. */
-import type { FrameHeaders, FrameReception } from '@cluster/http'
+import type { FrameHeaders, FrameStreamAdmission } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import { checkHandshake, claimedLogOf, compareIncarnations, type Refusal } from './handshake.ts'
+import { checkHandshake, compareIncarnations, decodeRaftLogStateHeaders, type HandshakeRejection } from './handshake.ts'
 import type { OutgoingStreams } from './outgoing-streams.ts'
-import type { ClaimedLog, PeerLogs } from './peer-logs.ts'
+import type { PeerLogLossDetector, ReportedLogPosition } from './peer-logs.ts'
 import type { PeerNetwork } from './peer-network.ts'
 import { decodePeerMessage } from './peer-wire.ts'
 import type { MembershipView, PeerMessage } from './peers.ts'
@@ -13,7 +13,7 @@ export type IncomingStreamsOptions = {
   readonly network: Pick<PeerNetwork, 'monotonicMs'>
   /** Undefined until the log is recovered. No stream is accepted before that. */
   readonly view: () => MembershipView | undefined
-  readonly logs: () => PeerLogs
+  readonly logs: () => PeerLogLossDetector
   readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
   readonly deliver: (message: PeerMessage) => void
   readonly say: (text: string) => void
@@ -22,7 +22,7 @@ export type IncomingStreamsOptions = {
 type Stream = {
   readonly from: MemberId
   readonly headers: FrameHeaders
-  readonly log: ClaimedLog | undefined
+  readonly log: ReportedLogPosition | undefined
   readonly close: () => void
 }
 
@@ -60,7 +60,7 @@ export class IncomingStreams {
     return urls.split(',').filter((url) => URL.canParse(url))
   }
 
-  readonly receive = (headers: FrameHeaders, close: () => void): FrameReception => {
+  readonly receive = (headers: FrameHeaders, close: () => void): FrameStreamAdmission => {
     const view = this.#options.view()
     if (view === undefined) return { kind: 'refuse', status: 503, reason: 'this member is starting' }
     this.#onOtherIncarnation(headers, view)
@@ -72,7 +72,7 @@ export class IncomingStreams {
     const name = `${from} ${headers['x-channel']}`
     // Frames still buffered in the previous stream must not arrive after those of the new one.
     this.#streams.get(name)?.close()
-    const stream: Stream = { from, headers, log: claimedLogOf(headers), close }
+    const stream: Stream = { from, headers, log: decodeRaftLogStateHeaders(headers), close }
     this.#streams.set(name, stream)
     return {
       kind: 'accept',
@@ -109,7 +109,7 @@ export class IncomingStreams {
     if (this.#formerPeers.size === witnessCount) deliver({ type: 'excluded', from, to: view.self, why: 'refounded' })
   }
 
-  #refuse({ status, reason, problem }: Refusal): FrameReception {
+  #refuse({ status, reason, problem }: HandshakeRejection): FrameStreamAdmission {
     if (problem !== undefined) this.#lastProblem = { atMs: this.#options.network.monotonicMs(), text: problem }
     return { kind: 'refuse', status, reason }
   }

@@ -5,9 +5,14 @@
 import type { FrameClientOptions, FrameSender, PeerTls } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import { exclusionIn, logHeaders, mismatchStatus, protocol } from './handshake.ts'
+import {
+  encodeRaftLogStateHeaders,
+  handshakeMismatchHttpStatus,
+  parseRejectionReason,
+  peerProtocolName,
+} from './handshake.ts'
 import type { PeerNetwork } from './peer-network.ts'
-import { encodePeerMessage, supportedVersions, versionOf } from './peer-wire.ts'
+import { encodePeerMessage, minWireVersionForMessage, supportedVersions } from './peer-wire.ts'
 import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
@@ -61,7 +66,7 @@ export class OutgoingStreams {
   /** A message that cannot be sent is dropped, which Raft tolerates. */
   send(message: PeerMessage): void {
     const stream = this.#streamTo(message.to, channelOf(message))
-    if (stream.open !== undefined && versionOf(message) > stream.open.version) return
+    if (stream.open !== undefined && minWireVersionForMessage(message) > stream.open.version) return
     this.#noteSent(message.to)
     if (stream.open !== undefined) stream.open.sender.send(encodePeerMessage(message))
     else {
@@ -185,7 +190,7 @@ export class OutgoingStreams {
     const opened = await openInCommonVersion(this.#options.network, {
       url,
       tls,
-      protocol,
+      protocol: peerProtocolName,
       headers: {
         'X-Cluster': clusterId,
         'X-From': self,
@@ -193,7 +198,7 @@ export class OutgoingStreams {
         'X-Channel': channel,
         'X-Urls': [...new Set([...urlsOf(self), ...unlistedUrlsOf(self)])].join(),
         ...(incarnation === undefined ? {} : { 'X-Incarnation': incarnation }),
-        ...(log && logHeaders(log)),
+        ...(log && encodeRaftLogStateHeaders(log)),
         ...(isLogEmpty ? { 'X-Log': 'empty' } : {}),
         ...(this.#timedOutMs.has(to) ? { 'X-Heard': 'nothing' } : {}),
       },
@@ -204,7 +209,7 @@ export class OutgoingStreams {
       },
     })
     if (opened.kind === 'refused') {
-      const why = exclusionIn(opened, { self, clusterId, isLogEmpty, log: ownLog() })
+      const why = parseRejectionReason(opened, { self, clusterId, isLogEmpty, log: ownLog() })
       if (why !== undefined) deliver({ type: 'excluded', from: to, to: self, why })
       throw new Error(`${url} answers: ${opened.reason}`)
     }
@@ -212,7 +217,7 @@ export class OutgoingStreams {
     stream.open = { sender, version: opened.version, sinceMs: this.#options.network.monotonicMs() }
     if (this.#isClosed) sender.close()
     for (const message of stream.queue)
-      if (versionOf(message) <= opened.version) sender.send(encodePeerMessage(message))
+      if (minWireVersionForMessage(message) <= opened.version) sender.send(encodePeerMessage(message))
   }
 }
 
@@ -231,5 +236,5 @@ async function openInCommonVersion({ openFrames }: PeerNetwork, options: FrameCl
   })
   const [latest, previous] = supportedVersions
   const first = await offer(latest)
-  return first.kind === 'refused' && first.status === mismatchStatus ? offer(previous) : first
+  return first.kind === 'refused' && first.status === handshakeMismatchHttpStatus ? offer(previous) : first
 }

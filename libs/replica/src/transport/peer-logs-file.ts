@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
-import { type ClaimedLog, PeerLogs } from './peer-logs.ts'
+import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
-export type StoredPeerLogs = {
-  readonly logs: PeerLogs
+export type PeerLogPositionsFile = {
+  readonly logs: PeerLogLossDetector
   /** Writes pending changes. */
   readonly close: () => Promise<void>
 }
@@ -22,7 +22,7 @@ const saveDelayMs = 5000
  * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore
  *   it.
  */
-export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
+export function openPeerLogPositionsFile(directory: string, owner: string): PeerLogPositionsFile {
   const path = join(directory, '.peer-logs')
   let timer: NodeJS.Timeout | undefined
   let saving = Promise.resolve()
@@ -33,7 +33,7 @@ export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
     // A full disk must not stop the member. The file keeps an older state, which is still true.
     saving = saving.then(() => writeFileAtomic(path, text, { mode: 0o600, fsync: true })).catch(() => undefined)
   }
-  const logs: PeerLogs = new PeerLogs(readPeers(path, owner), (isNewPeer) => {
+  const logs: PeerLogLossDetector = new PeerLogLossDetector(readPeers(path, owner), (isNewPeer) => {
     if (isNewPeer) save()
     else timer ??= setTimeout(save, saveDelayMs).unref()
   })
@@ -47,7 +47,7 @@ export function openPeerLogs(directory: string, owner: string): StoredPeerLogs {
 }
 
 /** A missing or damaged file counts as empty, because the peers show their logs again. */
-function readPeers(path: string, owner: string): Record<string, ClaimedLog> | undefined {
+function readPeers(path: string, owner: string): Record<string, ReportedLogPosition> | undefined {
   try {
     const stored = JSON.parse(readFileSync(path, 'utf8'))
     return stored.owner === owner && Object.values(stored.peers).every(isClaimedLog) ? stored.peers : undefined

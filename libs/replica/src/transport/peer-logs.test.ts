@@ -2,13 +2,13 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { PeerLogs } from './peer-logs.ts'
-import { openPeerLogs } from './peer-logs-file.ts'
+import { PeerLogLossDetector } from './peer-logs.ts'
+import { openPeerLogPositionsFile } from './peer-logs-file.ts'
 
 const first = { incarnation: 'aa', origin: '1', term: 1, index: 1 }
 const between = { from: 'b', to: 'a' }
 
-function takePart(logs: PeerLogs): PeerLogs {
+function takePart(logs: PeerLogLossDetector): PeerLogLossDetector {
   logs.note({ type: 'append-accepted', ...between, term: 3, index: 50 }, first)
   logs.note({ type: 'alive', ...between, applied: 40 }, first)
   return logs
@@ -21,11 +21,11 @@ it.each([
   ['a truncated tail', { origin: '2', term: 4, index: 40 }, false],
   ['a delayed handshake of the same process', {}, false],
 ])('a peer that comes back with %s (%j) has lost its log: %s', (_, claimed, isLost) => {
-  expect(takePart(new PeerLogs()).findLoss('b', { ...first, ...claimed }) !== undefined).toBe(isLost)
+  expect(takePart(new PeerLogLossDetector()).findLoss('b', { ...first, ...claimed }) !== undefined).toBe(isLost)
 })
 
 it('a founder that has neither voted nor stored entries may start again with a new log', () => {
-  const logs = new PeerLogs()
+  const logs = new PeerLogLossDetector()
   logs.note({ type: 'request-pre-vote', ...between, term: 2, lastIndex: 1, lastTerm: 1 }, first)
   logs.note({ type: 'alive', ...between, applied: 1 }, first)
   expect(logs.findLoss('b', { ...first, incarnation: 'bb', origin: '2' })).toBeUndefined()
@@ -34,11 +34,11 @@ it('a founder that has neither voted nor stored entries may start again with a n
 it('the logs of the peers are known after a restart, but not to a new log in the same directory', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'peer-logs-'))
   onTestFinished(() => rm(directory, { recursive: true }))
-  const before = openPeerLogs(directory, 'a 11')
+  const before = openPeerLogPositionsFile(directory, 'a 11')
   takePart(before.logs)
   await before.close()
-  expect(openPeerLogs(directory, 'a 11').logs.all).toEqual({ b: { ...first, term: 3, index: 40 } })
-  expect(openPeerLogs(directory, 'a 22').logs.all).toEqual({})
+  expect(openPeerLogPositionsFile(directory, 'a 11').logs.all).toEqual({ b: { ...first, term: 3, index: 40 } })
+  expect(openPeerLogPositionsFile(directory, 'a 22').logs.all).toEqual({})
 })
 
 it.each(['null', '{"b":null}', '{"b":{"term":3,"index":40}}', '{"b":'])(
@@ -47,6 +47,6 @@ it.each(['null', '{"b":null}', '{"b":{"term":3,"index":40}}', '{"b":'])(
     const directory = await mkdtemp(join(tmpdir(), 'peer-logs-'))
     onTestFinished(() => rm(directory, { recursive: true }))
     await writeFile(join(directory, '.peer-logs'), `{"owner":"a","peers":${peers}}`)
-    expect(openPeerLogs(directory, 'a').logs.findLoss('b', first)).toBeUndefined()
+    expect(openPeerLogPositionsFile(directory, 'a').logs.findLoss('b', first)).toBeUndefined()
   },
 )

@@ -5,7 +5,7 @@
 import type { MemberId } from '@cluster/raft'
 import type { PeerMessage } from './peers.ts'
 
-export type LogState = {
+export type PeerLogPosition = {
   /** A random ID that the log got when it was created. */
   readonly incarnation: string
   readonly term: number
@@ -13,29 +13,29 @@ export type LogState = {
 }
 
 /** The sender's current term and last index in a handshake. `origin` identifies its process. */
-export type ClaimedLog = LogState & { readonly origin: string }
+export type ReportedLogPosition = PeerLogPosition & { readonly origin: string }
 
 /**
  * Whether a peer has lost data: the log that it reports now cannot be a continuation of the one that it reported
  * earlier.
  */
-export const hasLost = (log: LogState, earlier: LogState): boolean =>
+export const hasLogRegressed = (log: PeerLogPosition, earlier: PeerLogPosition): boolean =>
   log.incarnation !== earlier.incarnation || log.term < earlier.term || log.index < earlier.index
 
-export class PeerLogs {
+export class PeerLogLossDetector {
   /** The highest durable term and applied index that each peer has shown, and the process that showed them. */
-  readonly #known: Map<MemberId, ClaimedLog>
+  readonly #known: Map<MemberId, ReportedLogPosition>
   readonly #onChange: (isNewPeer: boolean) => void
 
   constructor(
-    stored: Readonly<Record<MemberId, ClaimedLog>> = {},
+    stored: Readonly<Record<MemberId, ReportedLogPosition>> = {},
     onChange = (_isNewPeer: boolean): void => undefined,
   ) {
     this.#known = new Map(Object.entries(stored))
     this.#onChange = onChange
   }
 
-  get all(): Readonly<Record<MemberId, ClaimedLog>> {
+  get all(): Readonly<Record<MemberId, ReportedLogPosition>> {
     return Object.fromEntries(this.#known)
   }
 
@@ -43,18 +43,18 @@ export class PeerLogs {
    * Returns the peer's earlier log position if the one in its handshake is behind it, which means that it has lost
    * data.
    */
-  findLoss(member: MemberId, claimed: ClaimedLog): LogState | undefined {
+  findLoss(member: MemberId, claimed: ReportedLogPosition): PeerLogPosition | undefined {
     const known = this.#known.get(member)
     // Only a restarted peer is checked, because a running one's messages can overtake the handshake of its other
     // streams.
-    return known !== undefined && known.origin !== claimed.origin && hasLost(claimed, known) ? known : undefined
+    return known !== undefined && known.origin !== claimed.origin && hasLogRegressed(claimed, known) ? known : undefined
   }
 
   /**
    * Updates the peer's known log position from a message. A peer that has neither voted nor stored entries may wipe its
    * disk.
    */
-  note(message: PeerMessage, claimed: ClaimedLog): void {
+  note(message: PeerMessage, claimed: ReportedLogPosition): void {
     switch (message.type) {
       // Raft sends these only when their term is durable.
       case 'request-vote':
@@ -75,7 +75,7 @@ export class PeerLogs {
     for (const member of members) if (this.#known.delete(member)) this.#onChange(false)
   }
 
-  #raise(member: MemberId, { incarnation, origin }: ClaimedLog, term: number, index: number): void {
+  #raise(member: MemberId, { incarnation, origin }: ReportedLogPosition, term: number, index: number): void {
     const known = this.#known.get(member)
     if (known !== undefined && term <= known.term && index <= known.index) return
     const highest = { term: Math.max(term, known?.term ?? 0), index: Math.max(index, known?.index ?? 0) }

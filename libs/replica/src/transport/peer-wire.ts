@@ -2,7 +2,7 @@
  * Messages between members as bytes: a head as JSON, then entries or proposals as they are. Format: docs/formats/peer.md.
  */
 import type { Entry } from '@cluster/raft'
-import { entryKind, nameOfKind } from '../entry.ts'
+import { decodeEntryKind, entryKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
 const formatVersion = 2
@@ -10,7 +10,7 @@ const formatVersion = 2
 export const supportedVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
 /** The first format version that has this message. It is not sent on streams of an older version. */
-export const versionOf = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)
+export const minWireVersionForMessage = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)
 
 const utf8 = new TextDecoder()
 
@@ -97,7 +97,7 @@ function encodeEntries(entries: readonly Entry[]): Uint8Array {
 function decodeEntries(frame: Uint8Array, view: DataView, from: number, previousIndex: number): readonly Entry[] {
   const entries: Entry[] = []
   for (let at = from; at < frame.length; ) {
-    const kind = nameOfKind(view.getUint8(at + 8))
+    const kind = decodeEntryKind(view.getUint8(at + 8))
     if (kind === undefined) throw new Error(`an entry is of kind ${view.getUint8(at + 8)}: a newer version wrote it`)
     const start = at + entryHeadBytes
     const end = start + view.getUint32(at + 9, true)

@@ -9,7 +9,7 @@ export type PeerMessage =
   /**
    * Made by the local transport when a handshake shows that this member can no longer take part. Never sent in a frame.
    */
-  | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: Exclusion }
+  | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: MemberRejectionReason }
   /** Clock synchronization between members; see time-exchange.ts. */
   | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & ClockRequest)
   | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
@@ -17,7 +17,12 @@ export type PeerMessage =
    * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
    * election. `applied` is the sender's last applied index.
    */
-  | ({ readonly type: 'alive'; readonly from: MemberId; readonly to: MemberId; readonly applied?: number } & PeerReport)
+  | ({
+      readonly type: 'alive'
+      readonly from: MemberId
+      readonly to: MemberId
+      readonly applied?: number
+    } & StateHashAndSkewReport)
   /** The transfer of a snapshot in chunks; see consensus/snapshot-transfer.ts. */
   | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
   | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
@@ -32,7 +37,7 @@ export type ClockResponse = ClockRequest & {
 }
 
 /** The state hash and the clock skew, which members exchange to detect diverged state and wrong clocks. */
-export type PeerReport = {
+export type StateHashAndSkewReport = {
   readonly hash?: StateHash | undefined
   /** The sender's wall clock minus the cluster time. Absent until the sender serves. */
   readonly skewMs?: number | undefined
@@ -67,7 +72,7 @@ export type SnapshotPart = {
   readonly data: Uint8Array
 }
 
-export type Exclusion =
+export type MemberRejectionReason =
   /** The member was removed from the cluster. */
   | 'removed'
   /** The member has run before, and its log is new or an older copy: it has forgotten votes and entries. */
@@ -76,7 +81,7 @@ export type Exclusion =
   | 'refounded'
 
 /** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
-export interface Peers {
+export interface PeerTransport {
   /** Queues a message for another member, without blocking. */
   readonly send: (message: PeerMessage) => void
   /** The oldest message that came in and was not taken yet. */
@@ -135,7 +140,7 @@ export type MembershipView = {
 }
 
 /** The transport of a member without a peer port. */
-export const noPeers: Peers = {
+export const noopPeerTransport: PeerTransport = {
   send: () => undefined,
   take: () => undefined,
   hasMessage: () => false,

@@ -1,11 +1,11 @@
-import { serveFrames } from '@cluster/http'
+import { serveFrameStreams } from '@cluster/http'
 import { emptyConfiguration } from '@cluster/raft'
 import { expect, it, onTestFinished } from 'vitest'
-import { checkClusterIsLost } from './probe-cluster.ts'
+import { assertQuorumIsLost } from './probe-cluster.ts'
 
 /** A peer port that reports `leader` in its status. */
 async function serveStatus(id: string, leader: string | undefined, clusterId: string) {
-  const listener = await serveFrames({
+  const listener = await serveFrameStreams({
     listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
     protocol: 'cluster-peer',
     frameBytesMax: 1000,
@@ -27,5 +27,5 @@ it.each([
   const members = await Promise.all(Object.entries(leaders).map(([id, leader]) => serveStatus(id, leader, clusterId)))
   const configuration = { ...emptyConfiguration, voters: ['a', 'b', 'c'], learners: ['learner'] }
   const view = { self: 'a', clusterId: 'c1', configuration, members, removed: [], rendered: '[]' }
-  expect(await checkClusterIsLost(view, undefined).catch((error) => error.code)).toBe(code)
+  expect(await assertQuorumIsLost(view, undefined).catch((error) => error.code)).toBe(code)
 })

@@ -1,5 +1,5 @@
 /** Guards a forced new cluster: asks the other members whether the cluster still works without this one. */
-import { createHttpClient, type HttpClient, headerOf, type PeerTls, readText } from '@cluster/http'
+import { createHttpClient, getHeader, type HttpClient, type PeerTls, readText } from '@cluster/http'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import type { MembershipView } from './peers.ts'
@@ -11,12 +11,12 @@ const timeoutMs = 2000
  *
  * @throws ReplicaError `replica/cluster-alive` if the others have a leader, or if enough of them run to elect one
  */
-export async function checkClusterIsLost(view: MembershipView, tls: PeerTls | undefined): Promise<void> {
+export async function assertQuorumIsLost(view: MembershipView, tls: PeerTls | undefined): Promise<void> {
   await using client = createHttpClient({ tls })
   await probeOtherMembers(view, client)
 }
 
-/** `checkClusterIsLost` with the caller's HTTP client. */
+/** `assertQuorumIsLost` with the caller's HTTP client. */
 export async function probeOtherMembers(view: MembershipView, client: Pick<HttpClient, 'fetch'>): Promise<void> {
   const { self, clusterId, members, configuration } = view
   const asked = members
@@ -45,7 +45,7 @@ async function askStatus(
     const response = await client.fetch({ url: `${url}/status`, signal: AbortSignal.timeout(timeoutMs) })
     const text = await readText(response.body)
     // A restored backup has a new cluster ID, and may start while its source still runs.
-    if (headerOf(response.headers, 'x-cluster') !== clusterId) return undefined
+    if (getHeader(response.headers, 'x-cluster') !== clusterId) return undefined
     return { id, leader: JSON.parse(text).leader }
   } catch {
     return undefined

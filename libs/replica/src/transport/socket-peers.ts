@@ -1,25 +1,25 @@
-/** `Peers` over sockets: the peer port, and the streams in both directions. Format: docs/formats/peer.md. */
+/** `PeerTransport` over sockets: the peer port, and the streams in both directions. Format: docs/formats/peer.md. */
 import {
   type FrameServerOptions,
   type HttpListener,
   type ListenAddress,
-  openFrames,
+  openFrameStream,
   type PeerTls,
-  serveFrames,
+  serveFrameStreams,
 } from '@cluster/http'
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { ProblemsByTopic } from '../problems.ts'
 import { processTimers } from '../timers.ts'
-import { type ConfiguredUrls, configuredPeerUrls, hasMoved, movedFindings } from './addresses.ts'
-import { protocol } from './handshake.ts'
+import { type ConfiguredUrls, changedPeerUrlProblem, configuredPeerUrls, hasOwnPeerUrlChanged } from './addresses.ts'
+import { peerProtocolName } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
 import { OutgoingStreams } from './outgoing-streams.ts'
-import { PeerLogs } from './peer-logs.ts'
-import { openPeerLogs, type StoredPeerLogs } from './peer-logs-file.ts'
+import { PeerLogLossDetector } from './peer-logs.ts'
+import { openPeerLogPositionsFile, type PeerLogPositionsFile } from './peer-logs-file.ts'
 import type { PeerNetwork } from './peer-network.ts'
-import type { MemberStatus, MembershipView, PeerMessage, Peers } from './peers.ts'
+import type { MemberStatus, MembershipView, PeerMessage, PeerTransport } from './peers.ts'
 
-export type SocketPeersOptions = {
+export type SocketTransportOptions = {
   readonly listen: readonly { readonly address: ListenAddress; readonly tls?: PeerTls | undefined }[]
   /** The other members' URLs, for a joining member whose log does not list them yet. */
   readonly members?: MembershipView['members'] | undefined
@@ -33,7 +33,7 @@ export type SocketPeersOptions = {
   readonly silenceTimeoutMs?: number | undefined
 }
 
-export interface SocketPeers extends Peers {
+export interface SocketTransport extends PeerTransport {
   /** In the order of `listen`. */
   readonly listeners: readonly HttpListener[]
   readonly close: () => Promise<void>
@@ -42,14 +42,14 @@ export interface SocketPeers extends Peers {
 const frameBytesMax = 128 * 1024 * 1024
 
 /** @throws HttpError when an address cannot be listened on */
-export async function openSocketPeers(options: SocketPeersOptions): Promise<SocketPeers> {
+export async function openSocketTransport(options: SocketTransportOptions): Promise<SocketTransport> {
   const { listen, directory, say } = options
-  let stored: StoredPeerLogs | undefined
-  const { receive, answer, close, ...peers } = createStreamPeers({
+  let stored: PeerLogPositionsFile | undefined
+  const { receive, answer, close, ...peers } = createStreamTransport({
     ...options,
-    network: { openFrames, monotonicMs: () => performance.now(), after: processTimers.after },
+    network: { openFrames: openFrameStream, monotonicMs: () => performance.now(), after: processTimers.after },
     loadPeerLogs: (owner) => {
-      if (directory !== undefined) stored = openPeerLogs(directory, owner)
+      if (directory !== undefined) stored = openPeerLogPositionsFile(directory, owner)
       return stored?.logs
     },
     // The server certificate is also the client certificate.
@@ -60,7 +60,17 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
   const log = { ...silentLogger, info: tell, warn: tell }
   const listeners: HttpListener[] = []
   for (const { address, tls } of listen) {
-    listeners.push(await serveFrames({ listen: address, tls, protocol, frameBytesMax, receive, answer, log }))
+    listeners.push(
+      await serveFrameStreams({
+        listen: address,
+        tls,
+        protocol: peerProtocolName,
+        frameBytesMax,
+        receive,
+        answer,
+        log,
+      }),
+    )
   }
   return {
     ...peers,
@@ -73,17 +83,18 @@ export async function openSocketPeers(options: SocketPeersOptions): Promise<Sock
   }
 }
 
-export type StreamPeersOptions = Omit<SocketPeersOptions, 'listen' | 'directory'> & {
+export type StreamTransportOptions = Omit<SocketTransportOptions, 'listen' | 'directory'> & {
   /** Called once the log is open, with a text that identifies it. By default nothing is known about the peers' logs. */
-  readonly loadPeerLogs?: ((owner: string) => PeerLogs | undefined) | undefined
+  readonly loadPeerLogs?: ((owner: string) => PeerLogLossDetector | undefined) | undefined
   readonly network: PeerNetwork
   readonly tls?: PeerTls | undefined
 }
 
 /** The transport without its listeners, which pass incoming streams to `receive` and plain requests to `answer`. */
-export type StreamPeers = Peers & Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
+export type StreamTransport = PeerTransport &
+  Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
 
-export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
+export function createStreamTransport(options: StreamTransportOptions): StreamTransport {
   const {
     network,
     tls,
@@ -95,7 +106,7 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
   } = options
   const inbox: PeerMessage[] = []
   let known: { readonly view: MembershipView; readonly status: () => MemberStatus } | undefined
-  let peerLogs = new PeerLogs()
+  let peerLogs = new PeerLogLossDetector()
   let onMessage = (): void => undefined
 
   const view = (): MembershipView | undefined => known?.view
@@ -126,7 +137,9 @@ export function createStreamPeers(options: StreamPeersOptions): StreamPeers {
       [['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined),
     )
     if (known === undefined || known.status().leader !== undefined || Object.keys(found).length === 0) return found
-    return hasMoved(known.view, configured) ? { ...found, ...movedFindings(known.view, configured) } : found
+    return hasOwnPeerUrlChanged(known.view, configured)
+      ? { ...found, ...changedPeerUrlProblem(known.view, configured) }
+      : found
   }
 
   const answer = (path: string) => {

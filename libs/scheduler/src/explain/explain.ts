@@ -4,15 +4,15 @@ import { compareText } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import { isConflict } from '../rules/conflict.ts'
-import { isNotDrained, withoutDrained } from '../rules/drain.ts'
+import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
 import { hasMetadata } from '../rules/metadata.ts'
-import type { MachineVerdict, Verdict } from '../rules/placement-rules.ts'
-import { isWanted } from '../rules/target-state.ts'
+import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
+import { shouldBeScheduled } from '../rules/target-state.ts'
 import { targetUnits } from '../rules/target-units.ts'
-import type { ExplainOptions, Explanation, PeerState, Situation } from './explanation.ts'
+import type { ExplainOptions, Explanation, MachineOfPeerState, PlacementStatus } from './explanation.ts'
 import { explanationLines } from './explanation-lines.ts'
 import { findMachineOfCycles } from './machine-of-cycles.ts'
-import { createRuleLines } from './rule-line.ts'
+import { createDecidingLineFinder } from './rule-line.ts'
 
 /**
  * Explains where a unit runs, or why it cannot. A cluster state is planned first, so the answer describes the cluster
@@ -30,14 +30,14 @@ export function explain(
   // The engine plans without drained machines; global units stay on them.
   const drained =
     isHeld || isGlobal || before === undefined ? [] : cluster.machines.filter((machine) => !isNotDrained(machine))
-  const planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrained(cluster), policy)
+  const planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrainedMachines(cluster), policy)
   const { unitByName } = planner
   const unit = unitByName(unitName)
   const verdicts =
     unit !== undefined && isGlobal
       ? globalVerdicts(planner, unit)
       : withDrained(planner.ableToRun(unitName), drained, unit?.machine)
-  const lineOf = textOf && createRuleLines(textOf)
+  const lineOf = textOf && createDecidingLineFinder(textOf)
   const facts = {
     unit: unitName,
     targetState: unit?.targetState,
@@ -61,7 +61,7 @@ function withDrained(verdicts: readonly MachineVerdict[], drained: readonly Mach
 }
 
 /** Suggests existing names that differ only in suffix, instance or case. */
-function unknown(planner: Planner, name: string): Situation {
+function unknown(planner: Planner, name: string): PlacementStatus {
   const stem = (text: string): string => text.toLowerCase().split(/[@.]/)[0] ?? ''
   const names = planner.state().units.map((unit) => unit.name)
   return { kind: 'unknown', similar: names.filter((each) => stem(each) === stem(name)).slice(0, 5) }
@@ -75,8 +75,8 @@ type Surroundings = {
   readonly drained: readonly string[]
 }
 
-function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: Surroundings): Situation {
-  if (!isWanted(unit, planner.policy)) return { kind: 'not-wanted', reason: whyNotWanted(unit) }
+function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: Surroundings): PlacementStatus {
+  if (!shouldBeScheduled(unit, planner.policy)) return { kind: 'not-wanted', reason: whyNotWanted(unit) }
   if (unit.requirements.global) {
     const fitting = verdicts.filter(({ verdict }) => verdict.kind === 'fits')
     return { kind: 'global', machines: fitting.map(({ machine }) => machine) }
@@ -117,14 +117,14 @@ function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[]
   })
 }
 
-const fits: Verdict = { kind: 'fits' }
+const fits: PlacementVerdict = { kind: 'fits' }
 
 type Find = Planner['unitByName']
 
-function peerState(find: Find, peer: string, policy: Policy): PeerState {
+function peerState(find: Find, peer: string, policy: Policy): MachineOfPeerState {
   const unit = find(peer)
   if (unit === undefined) return { peer, kind: 'missing' }
-  if (!isWanted(unit, policy)) return { peer, kind: 'inactive' }
+  if (!shouldBeScheduled(unit, policy)) return { peer, kind: 'inactive' }
   if (unit.requirements.global) return { peer, kind: 'global' }
   return unit.machine === undefined ? { peer, kind: 'waiting' } : { peer, kind: 'placed', machine: unit.machine }
 }

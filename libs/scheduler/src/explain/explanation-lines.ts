@@ -1,12 +1,12 @@
 /** Renders verdicts and explanations as text. */
 
 import type { MissingMetadata } from '../rules/metadata.ts'
-import type { Verdict } from '../rules/placement-rules.ts'
-import type { Explanation, PeerState } from './explanation.ts'
-import { type RuleLine, ruleLineText } from './rule-line.ts'
+import type { PlacementVerdict } from '../rules/placement-rules.ts'
+import type { Explanation, MachineOfPeerState } from './explanation.ts'
+import { type DecidingUnitFileLine, renderDecidingLine } from './rule-line.ts'
 
 /** Renders a verdict as a clause: `metadata disk=ssd is required, the machine has disk=hdd`. */
-export function verdictText(verdict: Verdict): string {
+export function verdictText(verdict: PlacementVerdict): string {
   switch (verdict.kind) {
     case 'fits':
       return 'fits'
@@ -61,7 +61,8 @@ export function explanationLines(facts: Facts): Pick<Explanation, 'summary' | 'l
   return { summary: [head, ...notes], lines: [head, ...verdicts, ...notes] }
 }
 
-const lineText = (line: RuleLine | undefined): string => (line === undefined ? '' : ` (${ruleLineText(line)})`)
+const lineText = (line: DecidingUnitFileLine | undefined): string =>
+  line === undefined ? '' : ` (${renderDecidingLine(line)})`
 
 function headLine({ unit, situation, targetState, machines }: Facts): string {
   const machineCount = machines.length
@@ -101,7 +102,7 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
 }
 
 /** The line for one `MachineOf=` peer of a waiting unit. */
-function peerLine(state: PeerState): string {
+function peerLine(state: MachineOfPeerState): string {
   return `MachineOf ${state.peer}: ${state.kind === 'placed' ? `is on ${state.machine}` : peerTexts[state.kind]}`
 }
 

@@ -2,10 +2,10 @@
 import type { TargetState } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { MachineVerdict } from '../rules/placement-rules.ts'
-import type { RuleLine, TextOf } from './rule-line.ts'
+import type { DecidingUnitFileLine, UnitTextLookup } from './rule-line.ts'
 
 /** Where a unit is placed, or why it is not. */
-export type Situation =
+export type PlacementStatus =
   /** There is no unit of this name. `similar` lists near matches. */
   | { readonly kind: 'unknown'; readonly similar: readonly string[] }
   /** The unit should not run: its target state is `inactive`, missing, or not a known value. */
@@ -40,14 +40,14 @@ export type Situation =
     }
 
 /** The state of a unit that is named in `MachineOf=`. */
-export type PeerState =
+export type MachineOfPeerState =
   | { readonly peer: string; readonly kind: 'missing' | 'waiting' | 'inactive' | 'global' }
   | { readonly peer: string; readonly kind: 'placed'; readonly machine: string }
 
 /** The verdict for one machine, with the line of the unit file that causes it. */
 export type MachineExplanation = MachineVerdict & {
   /** Absent if no line causes the verdict (`fits`, `cordoned`, `machine-gone`), or if the text was not given. */
-  readonly line?: RuleLine | undefined
+  readonly line?: DecidingUnitFileLine | undefined
 }
 
 /** Options of `explain`. */
@@ -55,17 +55,17 @@ export type ExplainOptions = {
   /** The policy for planning a cluster state; a planner uses its own. Default `defaultPolicy`. */
   readonly policy?: Policy | undefined
   /** Returns the texts of unit files, so that verdicts in `machines` and `lines` can cite their line. */
-  readonly textOf?: TextOf | undefined
+  readonly textOf?: UnitTextLookup | undefined
 }
 
 /** The explanation of one unit's placement: as data in the fields, and as text in `summary` and `lines`. */
 export type Explanation = {
   readonly unit: string
   readonly targetState?: TargetState | undefined
-  readonly situation: Situation
+  readonly situation: PlacementStatus
   /** The verdict for each machine after the plan is done, in ID order. */
   readonly machines: readonly MachineExplanation[]
-  readonly peers: readonly PeerState[]
+  readonly peers: readonly MachineOfPeerState[]
   /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined
   /** Text for people: the unit's situation, then the peers that it waits for, one line each. */

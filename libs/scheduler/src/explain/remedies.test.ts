@@ -2,10 +2,10 @@ import { expect, it } from 'vitest'
 import type { Machine, Unit } from '../model.ts'
 import { createPlanner } from '../planner.ts'
 import { defaultPolicy } from '../policy.ts'
-import type { Verdict } from '../rules/placement-rules.ts'
+import type { PlacementVerdict } from '../rules/placement-rules.ts'
 import { type UnitFromTextOptions, unitFromText } from '../unit-from.ts'
 import { findRemedies, remedyText } from './remedies.ts'
-import { createRuleLines, ruleLineText } from './rule-line.ts'
+import { createDecidingLineFinder, renderDecidingLine } from './rule-line.ts'
 
 const textOf = (xFleet: string) => `[Service]\nExecStart=/bin/true\n[X-Fleet]\n${xFleet}\n`
 const unit = (name: string, xFleet = '', options: UnitFromTextOptions = {}) =>
@@ -92,9 +92,9 @@ it('names the line of the unit file that decides', () => {
     ['a.service', textOf('MachineOf=p.service\nMachineMetadata="disk=ssd" "az=1"\nConflicts=%p@*.service')],
     ['b.service', textOf('# no\nConflicts=a.*')],
   ])
-  const line = (verdict: Verdict) => {
-    const found = createRuleLines((name) => texts.get(name))('a.service', verdict)
-    return found && ruleLineText(found)
+  const line = (verdict: PlacementVerdict) => {
+    const found = createDecidingLineFinder((name) => texts.get(name))('a.service', verdict)
+    return found && renderDecidingLine(found)
   }
   expect(line({ kind: 'peer-missing', peer: 'p.service' })).toBe('a.service:4: MachineOf=p.service')
   expect(line({ kind: 'metadata', missing: [{ key: 'az', allowed: ['1'] }] })).toBe(

@@ -5,7 +5,7 @@ import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Planner } from '../planner.ts'
-import type { Verdict } from '../rules/placement-rules.ts'
+import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
 /** A suggested action. `remedyText` renders it. */
 export type RemedyAction =
@@ -137,7 +137,7 @@ function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   )
 }
 
-function ideaFor(unit: Unit, verdict: Verdict, machine: Machine, { unitByName }: Planner): Idea | undefined {
+function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unitByName }: Planner): Idea | undefined {
   const { requirements } = unit
   switch (verdict.kind) {
     case 'cordoned': {

@@ -1,10 +1,10 @@
 /** Finds the `[X-Fleet]` line of a unit file that explains why a machine cannot run the unit. */
 
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
-import type { Verdict } from '../rules/placement-rules.ts'
+import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
 /** The `[X-Fleet]` line of a unit file that decides whether a machine can run a unit. */
-export type RuleLine = {
+export type DecidingUnitFileLine = {
   /** The unit whose file has the line: the one that is explained, or the one that it conflicts with. */
   readonly unit: string
   /** Line number, starting at 1. */
@@ -14,13 +14,15 @@ export type RuleLine = {
 }
 
 /** Returns the text of a unit file, or `undefined` if it is not available. */
-export type TextOf = (unit: string) => string | undefined
+export type UnitTextLookup = (unit: string) => string | undefined
 
 /**
  * Finds the line that decides a verdict on a unit; every text is read once. `undefined` for a verdict that rests on no
  * line (`fits`, `machine-gone`, `cordoned`), or without the text.
  */
-export function createRuleLines(textOf: TextOf): (unit: string, verdict: Verdict) => RuleLine | undefined {
+export function createDecidingLineFinder(
+  textOf: UnitTextLookup,
+): (unit: string, verdict: PlacementVerdict) => DecidingUnitFileLine | undefined {
   const files = new Map<string, readonly StatedLine[]>()
   const linesOf = (unit: string): readonly StatedLine[] => {
     const lines = files.get(unit) ?? statedLines(unit, textOf(unit) ?? '')
@@ -33,7 +35,7 @@ export function createRuleLines(textOf: TextOf): (unit: string, verdict: Verdict
   }
 }
 
-type StatedLine = { readonly at: RuleLine; readonly states: FleetRequirements }
+type StatedLine = { readonly at: DecidingUnitFileLine; readonly states: FleetRequirements }
 
 /** The `[X-Fleet]` lines of a unit file, each with the requirements that it states. */
 const statedLines = (unit: string, text: string): readonly StatedLine[] =>
@@ -44,11 +46,11 @@ const statedLines = (unit: string, text: string): readonly StatedLine[] =>
   })
 
 /** Renders a line with its location: `web.service:7: Conflicts=web@*.service`. */
-export const ruleLineText = ({ unit, line, text }: RuleLine): string => `${unit}:${line}: ${text}`
+export const renderDecidingLine = ({ unit, line, text }: DecidingUnitFileLine): string => `${unit}:${line}: ${text}`
 
 type Rule = { readonly unit: string; readonly isStatedBy: (requirements: FleetRequirements) => boolean }
 
-function ruleOf(unit: string, verdict: Verdict): Rule | undefined {
+function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
   switch (verdict.kind) {
     case 'machine-id':
       return { unit, isStatedBy: ({ machineId }) => machineId === verdict.required }

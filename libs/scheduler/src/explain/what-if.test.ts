@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createPlanner } from '../planner.ts'
 import { unitFromData } from '../unit-from.ts'
-import { explainUnplaced, loseMachines, worstLoss } from './what-if.ts'
+import { explainUnplaced, findWorstMachineLoss, machineLossChanges } from './what-if.ts'
 
 const machines = ['a', 'b'].map((zone) => ({ id: `m-${zone}`, metadata: { zone } }))
 const planner = createPlanner({
@@ -13,7 +13,7 @@ const planner = createPlanner({
 })
 
 it('a loss tells which units had no place even before it', () => {
-  const { failing, total, worst, unplacedBefore } = worstLoss(planner, { kind: 'any', count: 1 })
+  const { failing, total, worst, unplacedBefore } = findWorstMachineLoss(planner, { kind: 'any', count: 1 })
   expect({ failing, total, worst: worst?.machines, unplacedBefore }).toEqual({
     failing: 1,
     total: 2,
@@ -25,7 +25,7 @@ it('a loss tells which units had no place even before it', () => {
 it('tells why units have no place, now and after a loss, and stays as it was', () => {
   const summaries = explainUnplaced(planner).map(({ unit, lines }) => [unit, lines[1]])
   expect(summaries).toEqual([['db.service', 'm-a: metadata disk=ssd is required, the machine has no disk']])
-  const after = explainUnplaced(planner, loseMachines(['m-a']))
+  const after = explainUnplaced(planner, machineLossChanges(['m-a']))
   expect(after.map(({ unit, machines: left }) => [unit, left.map(({ verdict }) => verdict.kind)])).toEqual([
     ['db.service', ['metadata']],
     ['web.service', ['metadata']],
@@ -34,6 +34,6 @@ it('tells why units have no place, now and after a loss, and stays as it was', (
 })
 
 it('answers for a cluster without machines', () => {
-  const { total, worst } = worstLoss(createPlanner({ machines: [], units: [] }), { kind: 'any', count: 1 })
+  const { total, worst } = findWorstMachineLoss(createPlanner({ machines: [], units: [] }), { kind: 'any', count: 1 })
   expect([total, worst]).toEqual([0, undefined])
 })

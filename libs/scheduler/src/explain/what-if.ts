@@ -26,32 +26,32 @@ export function explainUnplaced(
   changes: readonly ClusterChange[] = [],
   options: ExplainOptions = {},
 ): readonly Explanation[] {
-  const after = changes.length === 0 ? planner : plannerAfter(planner, changes)
+  const after = changes.length === 0 ? planner : plannerAfterChanges(planner, changes)
   return after.unplaced().map((unit) => explain(after, unit, options))
 }
 
 /** A new planner for the cluster after the changes. */
-export function plannerAfter(planner: Planner, changes: readonly ClusterChange[]): Planner {
+export function plannerAfterChanges(planner: Planner, changes: readonly ClusterChange[]): Planner {
   const after = createPlanner(planner.state(), planner.policy)
   after.applyAll(changes)
   return after
 }
 
 /** The changes for a confirmed loss of these machines. */
-export const loseMachines = (ids: readonly string[]): readonly ClusterChange[] =>
+export const machineLossChanges = (ids: readonly string[]): readonly ClusterChange[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))
 
 /** Selects the sets of machines whose loss is simulated, one set at a time. */
-export type MachineSets =
+export type LossScenarioSelector =
   /** Every set of `count` machines. */
   | { readonly kind: 'any'; readonly count: number }
   /** All machines with this metadata as one set. Without `value`, one set for each value of the key. */
   | { readonly kind: 'metadata'; readonly key: string; readonly value?: string | undefined }
 
 /** Enumerates the sets of machines whose loss is simulated, as lists of IDs, and counts them. */
-export function machineSets(
+export function enumerateLossScenarios(
   machines: readonly Machine[],
-  which: MachineSets,
+  which: LossScenarioSelector,
 ): { readonly total: number; readonly sets: Iterable<readonly string[]> } {
   if (which.kind === 'any') {
     const ids = machines.map(({ id }) => id).sort(compareText)
@@ -70,16 +70,16 @@ export function machineSets(
 }
 
 /** The predicted effect of losing one set of machines. */
-export type LossOutcome = { readonly machines: readonly string[]; readonly outcome: DryRun }
+export type MachineLossOutcome = { readonly machines: readonly string[]; readonly outcome: DryRun }
 
-/** Progress and interim result of `whatIfLost`. */
-export type LossProgress = {
+/** Progress and interim result of `simulateMachineLosses`. */
+export type LossSimulationProgress = {
   readonly done: number
   readonly total: number
   /** The outcome for the set of lost machines that was simulated last. */
-  readonly latest: LossOutcome | undefined
+  readonly latest: MachineLossOutcome | undefined
   /** The worst set so far: by unplaced units, then moves, then highest load. The first one wins a tie. */
-  readonly worst: LossOutcome | undefined
+  readonly worst: MachineLossOutcome | undefined
   /** Number of sets so far whose loss leaves a unit without a machine. */
   readonly failing: number
   /** Units that are unplaced even with all machines up. They do not make a set count as failing. */
@@ -90,16 +90,16 @@ export type LossProgress = {
  * Simulates the loss of each set, always starting from the planner's current state. It yields after every set, so the
  * caller can show progress or stop; the last value is the result. The planner must not change meanwhile.
  */
-export function* whatIfLost(
+export function* simulateMachineLosses(
   planner: Planner,
-  { total, sets }: ReturnType<typeof machineSets>,
-): Generator<LossProgress, void, undefined> {
+  { total, sets }: ReturnType<typeof enumerateLossScenarios>,
+): Generator<LossSimulationProgress, void, undefined> {
   let done = 0
   let failing = 0
-  let worst: LossOutcome | undefined
+  let worst: MachineLossOutcome | undefined
   const unplacedBefore = planner.unplaced()
   for (const machines of sets) {
-    const outcome = planner.attempt(loseMachines(machines))
+    const outcome = planner.attempt(machineLossChanges(machines))
     const latest = { machines, outcome }
     done++
     if (outcome.newlyUnplaced.length > 0) failing++
@@ -109,10 +109,10 @@ export function* whatIfLost(
   if (done === 0) yield { done, total, latest: undefined, worst, failing, unplacedBefore }
 }
 
-/** The final result of `whatIfLost`: `worstLoss(planner, { kind: 'any', count: 1 })`. */
-export function worstLoss(planner: Planner, which: MachineSets): LossProgress {
-  let last: LossProgress | undefined
-  for (const step of whatIfLost(planner, machineSets(planner.machines(), which))) last = step
+/** The final result of `simulateMachineLosses`: `findWorstMachineLoss(planner, { kind: 'any', count: 1 })`. */
+export function findWorstMachineLoss(planner: Planner, which: LossScenarioSelector): LossSimulationProgress {
+  let last: LossSimulationProgress | undefined
+  for (const step of simulateMachineLosses(planner, enumerateLossScenarios(planner.machines(), which))) last = step
   assert(last !== undefined, 'there is an answer even without any set')
   return last
 }

@@ -9,10 +9,10 @@ import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { createDirtyUnits, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
-import { createGlobalUnits } from './global-units.ts'
+import { createGlobalUnitIndex } from './global-units.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
 import { type PreparedUnits, prepareUnits } from './prepare-units.ts'
-import type { Shape } from './shape.ts'
+import type { InternedRequirements } from './shape.ts'
 import { createStoredPlacements, type StoredPlacements } from './stored-placements.ts'
 import { createUnitTable, type UnitTable } from './unit-table.ts'
 
@@ -45,7 +45,7 @@ export function createClusterModel(
   const machines = createMachineTable(state.machines)
   const dirty = createDirtyUnits()
   const units = createUnitTable(prepared, policy, reshape)
-  const globals = createGlobalUnits(prepared.entries, machines, dirty)
+  const globals = createGlobalUnitIndex(prepared.entries, machines, dirty)
   const stored = createStoredPlacements(state, prepared.entries, machines, policy)
   const { review, waiting } = dirty
 
@@ -76,7 +76,7 @@ export function createClusterModel(
   }
 
   /** Changes a unit's shape (its interned placement requirements), and updates every index that is keyed by shape. */
-  function reshape(entry: UnitEntry, before: Shape, change: () => void): void {
+  function reshape(entry: UnitEntry, before: InternedRequirements, change: () => void): void {
     const homes = machinesWith(entry, machines)
     for (const machine of homes) machine.units.remove(entry)
     if (entry.role === 'scheduled' && entry.machine === undefined) waiting.reshape(entry, before, change)

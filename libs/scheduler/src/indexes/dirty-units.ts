@@ -3,7 +3,7 @@
  * incremental plan visits only those units.
  */
 
-import { conflictBetween, type MachineEntry, replaceBetween, type UnitEntry } from './entries.ts'
+import { conflictBetween, type MachineEntry, replacesRelation, type UnitEntry } from './entries.ts'
 import { createPendingQueue } from './pending-queue.ts'
 import { createWorkQueue } from './work-queue.ts'
 
@@ -62,7 +62,7 @@ export function createDirtyUnits() {
       review.add(entry)
       if (mayReplace) replaced.add(entry)
       for (const other of machine.units.members) {
-        const replaces = mayReplace && replaceBetween(entry, other) !== undefined
+        const replaces = mayReplace && replacesRelation(entry, other) !== undefined
         if (replaces) replaced.add(other)
         if (replaces || conflictBetween(entry, other) !== undefined) review.add(other)
       }

@@ -4,7 +4,7 @@
  */
 import type { Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
-import type { Shape } from './shape.ts'
+import type { InternedRequirements } from './shape.ts'
 
 export type UnitEntry = {
   readonly unit: Unit
@@ -16,7 +16,7 @@ export type UnitEntry = {
   readonly isGlobal: boolean
   /** How the unit counts for load, conflicts and `MachineOf=`. It is `none` if the unit should not run. */
   readonly role: 'scheduled' | 'global' | 'none'
-  shape: Shape
+  shape: InternedRequirements
   /** ID of the unit's machine in the plan under construction. That machine may be lost. */
   machine: string | undefined
   /** The entry of the unit's machine, while that machine is alive and lists the unit. */
@@ -44,7 +44,7 @@ export type MachineEntry = {
   version: number
 }
 
-/** The units on one machine; see `Occupancy`. */
+/** The units on one machine; see `MachineOccupancy`. */
 export type UnitsOnMachine = {
   /** All units, unordered. The array is invalid after the next `add` or `remove`. */
   readonly members: readonly UnitEntry[]
@@ -77,7 +77,7 @@ export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntr
 }
 
 /** The units that name this one in `MachineOf=`, in name order. */
-export function followersOf({ followers }: UnitEntry): readonly UnitEntry[] {
+export function machineOfDependents({ followers }: UnitEntry): readonly UnitEntry[] {
   if (followers === undefined) return noEntries
   return followers.size === 1 ? [...followers] : [...followers].sort(compareByName)
 }
@@ -95,7 +95,7 @@ export function conflictBetween(entry: UnitEntry, other: UnitEntry): 'own' | 'ot
 }
 
 /** Whether `entry` replaces `other` or is replaced by it. If each replaces the other, the two cancel out. */
-export function replaceBetween(entry: UnitEntry, other: UnitEntry): 'replaces' | 'replaced-by' | undefined {
+export function replacesRelation(entry: UnitEntry, other: UnitEntry): 'replaces' | 'replaced-by' | undefined {
   if (entry === other) return undefined
   const replaces = intersect(entry.shape.replaces, other.shape.matchedBy)
   if (replaces === intersect(other.shape.replaces, entry.shape.matchedBy)) return undefined

@@ -5,7 +5,7 @@ import { compareByName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
 /** @param entries all units in name order; only the global ones are used */
-export function createGlobalUnits(entries: readonly UnitEntry[], machines: MachineTable, dirty: DirtyUnitsWriter) {
+export function createGlobalUnitIndex(entries: readonly UnitEntry[], machines: MachineTable, dirty: DirtyUnitsWriter) {
   const globals = entries.filter(({ role }) => role === 'global')
   let conflicts: ReadonlySet<number> = new Set()
   let matches: ReadonlySet<number> = new Set()

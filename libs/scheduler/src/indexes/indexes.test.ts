@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { compareText } from '../order.ts'
 import { indexGlobs } from './glob-index.ts'
 import { createLoadIndex } from './load-index.ts'
-import { createOrderedBits } from './ordered-bits.ts'
+import { createOrderedBitSet } from './ordered-bits.ts'
 
 describe('indexGlobs', () => {
   const letters = fc.string({ unit: fc.constantFrom('a', 'b', '.', '*', '?', '[', ']', '\\', '/', 'é'), maxLength: 5 })
@@ -22,12 +22,12 @@ describe('indexGlobs', () => {
   })
 })
 
-describe('createOrderedBits', () => {
+describe('createOrderedBitSet', () => {
   it('answers as a sorted list does', () => {
     const value = fc.nat(2100)
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.boolean(), value)), fc.array(value), (changes, questions) => {
-        const bits = createOrderedBits(2101)
+        const bits = createOrderedBitSet(2101)
         const members = new Set<number>()
         for (const [isAdded, each] of changes) {
           if (isAdded) bits.add(each)
@@ -44,9 +44,9 @@ describe('createOrderedBits', () => {
   })
 
   it('is empty at capacity 0, and takes the last number below any other', () => {
-    expect(createOrderedBits(0).next(0)).toBe(-1)
+    expect(createOrderedBitSet(0).next(0)).toBe(-1)
     for (const capacity of [1, 31, 32, 33, 1023, 1024, 1025, 40_000]) {
-      const bits = createOrderedBits(capacity)
+      const bits = createOrderedBitSet(capacity)
       bits.add(capacity - 1)
       expect(bits.next(0)).toBe(capacity - 1)
       expect(bits.next(capacity)).toBe(-1)

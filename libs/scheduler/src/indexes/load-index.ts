@@ -1,9 +1,9 @@
 /** Machines in fleet's scheduling order: fewest units first, then by ID. */
-import { createOrderedBits, type OrderedBits } from './ordered-bits.ts'
+import { createOrderedBitSet, type OrderedBitSet } from './ordered-bits.ts'
 
 export type LoadIndex = ReturnType<typeof createLoadIndex>
 
-type Bucket = { readonly machines: OrderedBits; count: number }
+type Bucket = { readonly machines: OrderedBitSet; count: number }
 
 /**
  * Creates an empty index. Each change and each step of `find` takes O(log n).
@@ -13,15 +13,15 @@ export function createLoadIndex(capacity: number) {
   const buckets: (Bucket | undefined)[] = []
   const spare: Bucket[] = []
   let loadsBelow = 1024
-  let loads = createOrderedBits(loadsBelow)
+  let loads = createOrderedBitSet(loadsBelow)
 
   const open = (load: number): Bucket => {
-    const bucket = spare.pop() ?? { machines: createOrderedBits(capacity), count: 0 }
+    const bucket = spare.pop() ?? { machines: createOrderedBitSet(capacity), count: 0 }
     buckets[load] = bucket
     if (load >= loadsBelow) {
       while (load >= loadsBelow) loadsBelow *= 2
       const before = loads
-      loads = createOrderedBits(loadsBelow)
+      loads = createOrderedBitSet(loadsBelow)
       for (let each = before.next(0); each >= 0; each = before.next(each + 1)) loads.add(each)
     }
     loads.add(load)

@@ -9,7 +9,7 @@ import { compareText, partitionPoint } from '../order.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createLoadIndex, type LoadIndex } from './load-index.ts'
-import { Occupancy } from './occupancy.ts'
+import { MachineOccupancy } from './occupancy.ts'
 import type { MetadataRequirement } from './shape.ts'
 
 export type MachineTable = ReturnType<typeof createMachineTable>
@@ -162,7 +162,7 @@ const createMachineEntry = (machine: Machine, rank: number): MachineEntry => ({
   machine,
   rank,
   load: 0,
-  units: new Occupancy(),
+  units: new MachineOccupancy(),
   globals: noGlobals,
   isGone: false,
   version: 0,

@@ -2,10 +2,10 @@
  * The units on one machine, with counts of the globs that they declare and the globs that match their names. A conflict
  * check takes one lookup per glob of the unit, however many units the machine has.
  */
-import { conflictBetween, firstByName, replaceBetween, type UnitEntry, type UnitsOnMachine } from './entries.ts'
+import { conflictBetween, firstByName, replacesRelation, type UnitEntry, type UnitsOnMachine } from './entries.ts'
 
 /** A class, because there are thousands of instances: closures per instance would take ten times the memory. */
-export class Occupancy implements UnitsOnMachine {
+export class MachineOccupancy implements UnitsOnMachine {
   /** Each entry stores its index in `slot`, so a removal can move the last entry into the gap. */
   readonly #scheduled: UnitEntry[] = []
   #globals: Set<UnitEntry> | undefined
@@ -66,7 +66,7 @@ export class Occupancy implements UnitsOnMachine {
 
   firstReplace(entry: UnitEntry): UnitEntry | undefined {
     if (!this.mayReplace(entry)) return undefined
-    return firstByName(this.members, (other) => replaceBetween(entry, other) !== undefined)
+    return firstByName(this.members, (other) => replacesRelation(entry, other) !== undefined)
   }
 
   #count({ shape: { conflicts, replaces, matchedBy } }: UnitEntry, by: number): void {

@@ -3,10 +3,10 @@
  * below.
  */
 
-export type OrderedBits = ReturnType<typeof createOrderedBits>
+export type OrderedBitSet = ReturnType<typeof createOrderedBitSet>
 
 /** @param capacity members are below it; every call takes O(log32 capacity) */
-export function createOrderedBits(capacity: number) {
+export function createOrderedBitSet(capacity: number) {
   const levels: Int32Array[] = []
   for (let size = Math.max(capacity, 1); ; ) {
     size = Math.ceil(size / 32)

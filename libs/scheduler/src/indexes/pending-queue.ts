@@ -7,23 +7,23 @@
 import { SetMultimap } from '@cluster/prelude'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
-import type { MetadataRequirement, Shape } from './shape.ts'
-import { createSortedEntries, type SortedEntries } from './sorted-entries.ts'
+import type { InternedRequirements, MetadataRequirement } from './shape.ts'
+import { createSortedUnitSet, type SortedUnitSet } from './sorted-entries.ts'
 
 export type PendingQueue = ReturnType<typeof createPendingQueue>
 
 type Queue = {
-  readonly shape: Shape
-  readonly entries: SortedEntries
+  readonly shape: InternedRequirements
+  readonly entries: SortedUnitSet
   candidates: 'unknown' | Set<MachineEntry>
   /** Whether the queue is in the indexes that trigger a retry. That is needed only once no machine fitted its units. */
   isIndexed: boolean
 }
 
 export function createPendingQueue() {
-  const queues = new Map<Shape, Queue>()
+  const queues = new Map<InternedRequirements, Queue>()
   /** Recycled lists of closed queues. Most queues are opened for one unit and closed at once. */
-  const spare: SortedEntries[] = []
+  const spare: SortedUnitSet[] = []
   const awake = new Set<Queue>()
   /** By glob ID: the queues of pending units that declare it in `Conflicts=`, and of those whose names it matches. */
   const carriers = new SetMultimap<number, Queue>()
@@ -33,8 +33,8 @@ export function createPendingQueue() {
   const byMachineId = new SetMultimap<string, Queue>()
   let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
 
-  const open = (shape: Shape): Queue => {
-    const entries = spare.pop() ?? createSortedEntries()
+  const open = (shape: InternedRequirements): Queue => {
+    const entries = spare.pop() ?? createSortedUnitSet()
     const queue: Queue = { shape, entries, candidates: 'unknown', isIndexed: false }
     queues.set(shape, queue)
     return queue
@@ -91,9 +91,10 @@ export function createPendingQueue() {
     add,
     remove,
     /** The only machines that may fit pending units with these requirements; `unknown` if all must be checked. */
-    candidatesOf: (shape: Shape): 'unknown' | ReadonlySet<MachineEntry> => queues.get(shape)?.candidates ?? 'unknown',
+    candidatesOf: (shape: InternedRequirements): 'unknown' | ReadonlySet<MachineEntry> =>
+      queues.get(shape)?.candidates ?? 'unknown',
     /** Records that no machine fits these requirements now, so their units are skipped until a machine changes. */
-    sleep(shape: Shape): void {
+    sleep(shape: InternedRequirements): void {
       const queue = queues.get(shape)
       if (queue === undefined) return
       queue.candidates = new Set()
@@ -101,7 +102,7 @@ export function createPendingQueue() {
       index(queue)
     },
     /** Retries pending units with these requirements on this machine. Does nothing if there are none. */
-    wake(shape: Shape, machine: MachineEntry): void {
+    wake(shape: InternedRequirements, machine: MachineEntry): void {
       const queue = queues.get(shape)
       if (queue !== undefined) wakeQueue(queue, machine)
     },
@@ -115,7 +116,7 @@ export function createPendingQueue() {
       if (id.length > 8) for (const queue of byMachineId.get(id.slice(0, 8))) wakeQueueForAll(queue)
     },
     /** Marks for a retry the pending units that conflict with a unit that has left the machine. */
-    wakeByDeparture(left: Shape, machine: MachineEntry): void {
+    wakeByDeparture(left: InternedRequirements, machine: MachineEntry): void {
       for (const glob of left.conflicts) for (const queue of matched.get(glob)) wakeQueue(queue, machine)
       for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
     },
@@ -124,7 +125,7 @@ export function createPendingQueue() {
      * and
      * new differ only in a glob that no unit declares.
      */
-    reshape(entry: UnitEntry, before: Shape, change: () => void): void {
+    reshape(entry: UnitEntry, before: InternedRequirements, change: () => void): void {
       const candidates = queues.get(before)?.candidates
       remove(entry)
       change()

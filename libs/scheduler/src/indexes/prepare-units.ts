@@ -3,16 +3,16 @@ import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import type { Policy } from '../policy.ts'
-import { isWanted } from '../rules/target-state.ts'
+import { shouldBeScheduled } from '../rules/target-state.ts'
 import type { UnitEntry } from './entries.ts'
 import { type GlobIndex, indexGlobs } from './glob-index.ts'
-import { createShapeTable, type Shape, type ShapeTable } from './shape.ts'
+import { createRequirementsInterner, type InternedRequirements, type RequirementsInterner } from './shape.ts'
 
 export type PreparedUnits = {
   /** In name order. */
   readonly entries: readonly UnitEntry[]
   readonly globs: GlobIndex
-  readonly shapes: ShapeTable
+  readonly shapes: RequirementsInterner
 }
 
 /**
@@ -38,7 +38,7 @@ export function* prepareUnitsYielding(
   const sorted = sortByName(units)
   if (sorted.length >= unitsPerBatch) yield
   const globs = globsOf(sorted)
-  const shapes = createShapeTable()
+  const shapes = createRequirementsInterner()
   const entries: UnitEntry[] = []
   // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
   const prepareSome = (some: readonly Unit[]): void => {
@@ -63,10 +63,10 @@ function globsOf(units: readonly Unit[]): GlobIndex {
   return globs
 }
 
-export function createUnitEntry(unit: Unit, rank: number, shape: Shape, policy: Policy): UnitEntry {
+export function createUnitEntry(unit: Unit, rank: number, shape: InternedRequirements, policy: Policy): UnitEntry {
   const { machine, requirements } = unit
   const isGlobal = requirements.global
-  const wanted = isWanted(unit, policy)
+  const wanted = shouldBeScheduled(unit, policy)
   const counts = wanted || (isGlobal && policy.inactiveGlobals === 'counted')
   return {
     unit,

@@ -5,7 +5,7 @@
  */
 import type { Unit } from '../model.ts'
 
-export type Shape = {
+export type InternedRequirements = {
   readonly machineId: string | undefined
   readonly machineOf: readonly string[]
   readonly metadata: MetadataRequirement | undefined
@@ -22,15 +22,19 @@ export type Shape = {
 /** An interned metadata requirement: equal requirements share one object. */
 export type MetadataRequirement = { readonly required: Unit['requirements']['metadata'] }
 
-export type ShapeTable = ReturnType<typeof createShapeTable>
+export type RequirementsInterner = ReturnType<typeof createRequirementsInterner>
 
-export function createShapeTable() {
-  const shapes = new Map<string, { readonly shape: Shape; readonly metadataKey: string; uses: number }>()
+export function createRequirementsInterner() {
+  const shapes = new Map<string, { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
 
   return {
     /** Interns the unit's requirements and increments their reference count. `idOf` must know the unit's globs. */
-    acquire({ requirements }: Unit, idOf: (glob: string) => number | undefined, matchedBy: readonly number[]): Shape {
+    acquire(
+      { requirements }: Unit,
+      idOf: (glob: string) => number | undefined,
+      matchedBy: readonly number[],
+    ): InternedRequirements {
       const { machineId, machineOf } = requirements
       if (isPlain(requirements) && matchedBy.length === 0) return plain
       const conflicts = idsOf(requirements.conflicts, idOf)
@@ -49,7 +53,7 @@ export function createShapeTable() {
         metadata.set(metadataKey, shared)
       }
       if (shared !== undefined) shared.uses++
-      const shape: Shape = {
+      const shape: InternedRequirements = {
         machineId,
         machineOf: machineOf.length === 0 ? none : machineOf,
         metadata: shared?.requirement,
@@ -64,7 +68,7 @@ export function createShapeTable() {
     /**
      * Drops one reference to interned requirements. Returns their metadata requirement if no unit uses that any more.
      */
-    release(shape: Shape): MetadataRequirement | undefined {
+    release(shape: InternedRequirements): MetadataRequirement | undefined {
       const known = shapes.get(shape.key)
       if (known === undefined) return undefined
       known.uses--
@@ -83,7 +87,7 @@ export function createShapeTable() {
 const none: readonly never[] = []
 
 /** The shared value for units without any placement requirement, which are the majority. */
-const plain: Shape = {
+const plain: InternedRequirements = {
   machineId: undefined,
   machineOf: none,
   metadata: undefined,

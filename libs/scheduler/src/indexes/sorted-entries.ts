@@ -3,12 +3,12 @@
 import { compareText, partitionPoint } from '../order.ts'
 import { compareByName, type UnitEntry } from './entries.ts'
 
-export type SortedEntries = ReturnType<typeof createSortedEntries>
+export type SortedUnitSet = ReturnType<typeof createSortedUnitSet>
 
 const chunkMax = 512
 
 /** @param sorted the initial members, in name order */
-export function createSortedEntries(sorted: readonly UnitEntry[] = []) {
+export function createSortedUnitSet(sorted: readonly UnitEntry[] = []) {
   const chunks: UnitEntry[][] = []
   for (let from = 0; from < sorted.length; from += chunkMax / 2) chunks.push(sorted.slice(from, from + chunkMax / 2))
   let size = sorted.length

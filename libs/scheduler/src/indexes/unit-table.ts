@@ -5,8 +5,8 @@ import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
 import { createUnitEntry, type PreparedUnits } from './prepare-units.ts'
-import type { MetadataRequirement, Shape } from './shape.ts'
-import { createSortedEntries } from './sorted-entries.ts'
+import type { InternedRequirements, MetadataRequirement } from './shape.ts'
+import { createSortedUnitSet } from './sorted-entries.ts'
 
 export type UnitTable = ReturnType<typeof createUnitTable>
 
@@ -14,11 +14,11 @@ export type UnitTable = ReturnType<typeof createUnitTable>
 export function createUnitTable(
   { entries, globs, shapes }: PreparedUnits,
   policy: Policy,
-  reshape: (entry: UnitEntry, before: Shape, change: () => void) => void,
+  reshape: (entry: UnitEntry, before: InternedRequirements, change: () => void) => void,
 ) {
   const byName = new Map<string, UnitEntry>()
   for (const entry of entries) byName.set(entry.unit.name, entry)
-  const inOrder = createSortedEntries(entries)
+  const inOrder = createSortedUnitSet(entries)
   const followers = new Map<string, Set<UnitEntry>>()
 
   const follow = (entry: UnitEntry): void => {

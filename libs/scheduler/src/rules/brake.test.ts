@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import type { ClusterTask } from '../model.ts'
+import type { EngineTask } from '../model.ts'
 import { planCluster } from '../plan-cluster.ts'
 import { defaultPolicy } from '../policy.ts'
 import { unitFromText } from '../unit-from.ts'
-import { type BrakeHistory, brake, brakeText, defaultBrakePolicy } from './brake.ts'
+import { applyRescheduleBrake, defaultBrakePolicy, type RescheduleBrakeHistory, renderBrakeReason } from './brake.ts'
 
 const text = '[Service]\nExecStart=/bin/true\n'
 const machines = (...ids: readonly string[]) => ids.map((id) => ({ id, metadata: {} }))
@@ -21,11 +21,16 @@ function loss(count: number, ...gone: readonly string[]) {
 
 const decide = (
   { tasks, ...rest }: ReturnType<typeof loss>,
-  history: Partial<BrakeHistory> = {},
+  history: Partial<RescheduleBrakeHistory> = {},
   policy = defaultBrakePolicy,
-) => brake(tasks, { nowMs: 100_000, ...rest, history: { lostAtMs: new Map(), movedAtMs: [], ...history } }, policy)
+) =>
+  applyRescheduleBrake(
+    tasks,
+    { nowMs: 100_000, ...rest, history: { lostAtMs: new Map(), movedAtMs: [], ...history } },
+    policy,
+  )
 
-const units = (tasks: readonly ClusterTask[]): readonly string[] => [...new Set(tasks.map(({ unit }) => unit))]
+const units = (tasks: readonly EngineTask[]): readonly string[] => [...new Set(tasks.map(({ unit }) => unit))]
 
 describe('brake', () => {
   it('never holds the loss of one of three', () => {
@@ -50,14 +55,14 @@ describe('brake', () => {
       allowed: 10,
       placedUnits: 30,
     })
-    expect(brakeText(decision.reason)).toBe(
+    expect(renderBrakeReason(decision.reason)).toBe(
       '2 machines vanished at once (m1, m2): 20 units would move, more than 10 of 30; they stay until the machines return or the brake is released',
     )
   })
 
   it('names ten machines at most', () => {
     const reason = { lostMachines: [...'abcdefghijk'], wouldMove: 11, moved: 0, allowed: 4, placedUnits: 12 }
-    expect(brakeText(reason)).toContain('11 machines vanished at once (a, b, c, d, e, f, g, h, i, j, …): ')
+    expect(renderBrakeReason(reason)).toContain('11 machines vanished at once (a, b, c, d, e, f, g, h, i, j, …): ')
   })
 
   it('lets two of ten go, which is less than a third', () => {

@@ -3,10 +3,10 @@
  * and moving all their units overloads the rest. The brake holds these moves until an operator releases it or the
  * machines return. Pure: history and time are arguments.
  */
-import type { ClusterTask } from '../model.ts'
+import type { EngineTask } from '../model.ts'
 
 /** The thresholds above which the engine stops moving units off lost machines. */
-export type BrakePolicy = {
+export type RescheduleBrakePolicy = {
   /** The share of all placed units that may leave lost machines within the window; 1 never brakes. */
   readonly movedShareMax: number
   /** How far back moves count, and how close together machines vanish "at once", in milliseconds. */
@@ -18,10 +18,10 @@ export type BrakePolicy = {
 /**
  * At most a third of the units may leave lost machines within a minute. The loss of a single machine is never limited.
  */
-export const defaultBrakePolicy: BrakePolicy = { movedShareMax: 1 / 3, windowMs: 60_000, freeLosses: 1 }
+export const defaultBrakePolicy: RescheduleBrakePolicy = { movedShareMax: 1 / 3, windowMs: 60_000, freeLosses: 1 }
 
 /** Earlier losses and moves. The caller keeps this between plans. */
-export type BrakeHistory = {
+export type RescheduleBrakeHistory = {
   /** When each lost machine vanished. A lost machine without an entry counts as lost now. */
   readonly lostAtMs: ReadonlyMap<string, number>
   /** When units were moved off lost machines before, one entry per unit and move. */
@@ -31,23 +31,23 @@ export type BrakeHistory = {
 }
 
 /** The cluster facts that decide whether a plan moves too many units off lost machines. */
-export type BrakeSituation = {
+export type RescheduleBrakeInput = {
   readonly nowMs: number
   /** Units that are placed, before the plan. */
   readonly placedUnits: number
   /** IDs of the machines that are alive. */
   readonly liveMachines: ReadonlySet<string>
-  readonly history: BrakeHistory
+  readonly history: RescheduleBrakeHistory
 }
 
 /** Whether all tasks of a plan may be carried out, or only some. */
 export type BrakeDecision =
-  | { readonly kind: 'allowed'; readonly tasks: readonly ClusterTask[] }
+  | { readonly kind: 'allowed'; readonly tasks: readonly EngineTask[] }
   | {
       readonly kind: 'held'
       /** The tasks that may still be carried out, because the loss did not cause them. */
-      readonly tasks: readonly ClusterTask[]
-      readonly held: readonly ClusterTask[]
+      readonly tasks: readonly EngineTask[]
+      readonly held: readonly EngineTask[]
       readonly reason: BrakeReason
     }
 
@@ -67,10 +67,10 @@ export type BrakeReason = {
  * Decides whether a plan may be carried out. Only tasks of units that leave lost machines are held. They are allowed if
  * few units move, or if at most `freeLosses` machines were lost within the window.
  */
-export function brake(
-  tasks: readonly ClusterTask[],
-  { nowMs, placedUnits, liveMachines, history }: BrakeSituation,
-  policy: BrakePolicy = defaultBrakePolicy,
+export function applyRescheduleBrake(
+  tasks: readonly EngineTask[],
+  { nowMs, placedUnits, liveMachines, history }: RescheduleBrakeInput,
+  policy: RescheduleBrakePolicy = defaultBrakePolicy,
 ): BrakeDecision {
   const since = nowMs - policy.windowMs
   const lostAt = (machine: string): number => history.lostAtMs.get(machine) ?? nowMs
@@ -97,7 +97,7 @@ export function brake(
 const namedMax = 10
 
 /** Says why units are not moved off lost machines, and what to do about it. It names ten machines at most. */
-export function brakeText({ lostMachines, wouldMove, moved, allowed, placedUnits }: BrakeReason): string {
+export function renderBrakeReason({ lostMachines, wouldMove, moved, allowed, placedUnits }: BrakeReason): string {
   const before = moved === 0 ? '' : ` after ${moved} that moved already`
   const named = lostMachines.length > namedMax ? [...lostMachines.slice(0, namedMax), '…'] : lostMachines
   return (

@@ -4,13 +4,13 @@
  */
 
 import { applyTasks } from '../apply-tasks.ts'
-import type { ClusterState, ClusterTask, Machine, Unit } from '../model.ts'
+import type { ClusterState, EngineTask, Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { hasMetadata, missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
-import { isWanted } from './target-state.ts'
+import { shouldBeScheduled } from './target-state.ts'
 
 /** A placement rule that a plan violates for one unit. */
 export type PlanViolation = {
@@ -53,13 +53,13 @@ export type PlanViolation = {
  */
 export function checkPlan(
   state: ClusterState,
-  tasks: readonly ClusterTask[],
+  tasks: readonly EngineTask[],
   policy: Policy = defaultPolicy,
 ): readonly PlanViolation[] {
   return [...checkTasks(state, tasks), ...checkPlacement(applyTasks(state, tasks), policy)]
 }
 
-function checkTasks(state: ClusterState, tasks: readonly ClusterTask[]): readonly PlanViolation[] {
+function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly PlanViolation[] {
   const orphans = state.orphanTargets ?? []
   const known = new Set([...state.units.map(({ name }) => name), ...orphans.map(({ unit }) => unit)])
   const live = new Map(state.machines.map((machine) => [machine.id, machine]))
@@ -104,7 +104,7 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
     if (unit.requirements.global) {
       return policy.staleTargets === 'cleared' ? broken('global', 'global units have no target') : []
     }
-    if (!isWanted(unit, policy)) return broken('inactive', 'it should not run')
+    if (!shouldBeScheduled(unit, policy)) return broken('inactive', 'it should not run')
     const here = scene.get(id)
     if (here !== undefined)
       return [...checkUnit(unit, here, broken), ...checkReplaced(unit, here, scene, policy, broken)]
@@ -133,11 +133,13 @@ type MachinesById = ReadonlyMap<string, Place>
 
 function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesById {
   const globals = units
-    .filter((unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || isWanted(unit, policy)))
+    .filter(
+      (unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || shouldBeScheduled(unit, policy)),
+    )
     .sort((one, other) => compareText(one.name, other.name))
   const onMachine = new Map<string, Unit[]>(machines.map(({ id }) => [id, []]))
   for (const unit of units) {
-    if (!unit.requirements.global && isWanted(unit, policy)) onMachine.get(unit.machine ?? '')?.push(unit)
+    if (!unit.requirements.global && shouldBeScheduled(unit, policy)) onMachine.get(unit.machine ?? '')?.push(unit)
   }
   const placeOf = (machine: Machine, scheduled: readonly Unit[]): Place => ({
     machine,

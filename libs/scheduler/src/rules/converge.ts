@@ -2,17 +2,23 @@
  * Plans until nothing is left to do, so that a unit does not wait a round for a `MachineOf=` peer with a later name
  * (docs/rules/fleet.md trap 40). Planning the result gives no further tasks.
  */
-import { followersOf, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
-import type { Draft, PlanStep } from './draft.ts'
+import { type MachineEntry, machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
+import type { DraftPlan, PlanStep } from './draft.ts'
 import { selectMachine } from './place.ts'
-import { conflictWith, evictingConflict, missingPeer, unmetRequirement, type Verdict } from './placement-rules.ts'
+import {
+  conflictVerdict,
+  evictingConflict,
+  findMissingMachineOfPeer,
+  type PlacementVerdict,
+  unmetRequirement,
+} from './placement-rules.ts'
 import { displaceReplacedUnits, isPending, unscheduleReason } from './plan-round.ts'
 import { scheduleReason, unableToRunReason } from './reason.ts'
-import { moveReplaced } from './replace.ts'
+import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
 
 /** The tasks of the whole plan: for each unit at most one unschedule and one schedule, and none that cancel out. */
-export function planUntilConverged(draft: Draft): readonly PlanStep[] {
+export function planUntilConverged(draft: DraftPlan): readonly PlanStep[] {
   const { model } = draft
   evictUnable(draft)
   draft.endFirstPhase()
@@ -24,7 +30,7 @@ export function planUntilConverged(draft: Draft): readonly PlanStep[] {
   }
   // Scheduling never frees a machine, so a pending unit needs another try only after replaced units have moved.
   do placeWaiting(draft)
-  while (moveReplaced(draft))
+  while (moveReplacedUnits(draft))
   return netSteps(draft)
 }
 
@@ -32,7 +38,7 @@ export function planUntilConverged(draft: Draft): readonly PlanStep[] {
  * Evicts the units that cannot stay: first those with unmet requirements, then the loser of each conflict. An evicted
  * unit takes its `MachineOf=` followers along.
  */
-function evictUnable(draft: Draft): void {
+function evictUnable(draft: DraftPlan): void {
   const { model } = draft
   draft.forEachToReview((entry) => {
     const machine = entry.liveMachine
@@ -48,14 +54,14 @@ function evictUnable(draft: Draft): void {
     const machine = entry.liveMachine
     const other = machine && evictingConflict(model, entry, machine)
     if (machine === undefined || other === undefined) return
-    evict(draft, entry, reasonOf(entry, machine, conflictWith(entry, other)))
+    evict(draft, entry, reasonOf(entry, machine, conflictVerdict(entry, other)))
   })
 }
 
-const reasonOf = (entry: UnitEntry, { machine }: MachineEntry, verdict: Verdict): string =>
+const reasonOf = (entry: UnitEntry, { machine }: MachineEntry, verdict: PlacementVerdict): string =>
   unableToRunReason(entry.unit.name, machine.id, verdict)
 
-function evict(draft: Draft, first: UnitEntry, firstReason: string): void {
+function evict(draft: DraftPlan, first: UnitEntry, firstReason: string): void {
   const { model } = draft
   const leaving = [{ entry: first, reason: firstReason }]
   for (let next = leaving.pop(); next !== undefined; next = leaving.pop()) {
@@ -68,9 +74,9 @@ function evict(draft: Draft, first: UnitEntry, firstReason: string): void {
     draft.unschedule(next.entry, next.reason)
     const lostGlobals = globalsBefore.filter((entry) => !machine.globals.has(entry))
     for (const lost of [next.entry, ...lostGlobals]) {
-      for (const follower of followersOf(lost)) {
+      for (const follower of machineOfDependents(lost)) {
         if (follower.liveMachine !== machine) continue
-        const peer = missingPeer(model, follower, machine)
+        const peer = findMissingMachineOfPeer(model, follower, machine)
         if (peer === undefined) continue
         leaving.push({ entry: follower, reason: reasonOf(follower, machine, { kind: 'peer-missing', peer }) })
       }
@@ -79,7 +85,7 @@ function evict(draft: Draft, first: UnitEntry, firstReason: string): void {
 }
 
 /** Schedules every pending unit that fits a machine, each followed directly by its pending followers. */
-function placeWaiting(draft: Draft): void {
+function placeWaiting(draft: DraftPlan): void {
   const { model } = draft
   model.dirty.waiting.inOrder((entry) => {
     const open = [entry]
@@ -90,13 +96,13 @@ function placeWaiting(draft: Draft): void {
       // The unit fits its new machine. Any change that affects this queues it for another placement check.
       model.dirty.review.delete(next)
       draft.schedule(next, machine, scheduleReason(storedTargetState(next.unit)))
-      if (next.followers !== undefined) open.push(...followersOf(next).toReversed())
+      if (next.followers !== undefined) open.push(...machineOfDependents(next).toReversed())
     }
   })
 }
 
 /** Reduces the planned steps to each unit's first unschedule and last schedule. */
-function netSteps({ steps, hasDetours }: Draft): readonly PlanStep[] {
+function netSteps({ steps, hasDetours }: DraftPlan): readonly PlanStep[] {
   if (!hasDetours()) return steps.filter(({ entry }) => entry.storedMachine !== entry.machine)
   const firstLeave = new Map<UnitEntry, PlanStep>()
   const lastArrival = new Map<UnitEntry, PlanStep>()

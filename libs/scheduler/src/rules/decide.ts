@@ -4,18 +4,18 @@
  */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
-import type { ClusterTask } from '../model.ts'
+import type { EngineTask } from '../model.ts'
 import { compareText } from '../order.ts'
 import { planUntilConverged } from './converge.ts'
-import { createDraft, type PlanStep } from './draft.ts'
+import { createDraftPlan, type PlanStep } from './draft.ts'
 import { verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
-import { globalTargetReason, orphanTargetReason } from './reason.ts'
+import { unscheduleGlobalReason, unscheduleMissingUnitReason } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
-export function planTasks(model: ClusterModel): readonly ClusterTask[] {
+export function planTasks(model: ClusterModel): readonly EngineTask[] {
   const { policy } = model
-  const draft = createDraft(model)
+  const draft = createDraftPlan(model)
   const decided = policy.rounds === 'until-settled' ? planUntilConverged(draft) : planRound(draft)
   const complete = draft.withLateLeaves(decided)
   const moves = policy.lostPlaces === 'given-up' ? complete : withoutFutileMoves(model, complete)
@@ -52,7 +52,7 @@ function canStay(model: ClusterModel, entry: UnitEntry): boolean {
 }
 
 /** Mirrors the engine's conditional writes: a unit is scheduled only if it has no machine. See `applyTasks`. */
-function carryOut(model: ClusterModel, entry: UnitEntry, { kind, machine }: ClusterTask): void {
+function carryOut(model: ClusterModel, entry: UnitEntry, { kind, machine }: EngineTask): void {
   if (kind === 'schedule' && entry.storedMachine === undefined) model.store(entry, machine)
   if (kind === 'unschedule' && entry.storedMachine === machine) model.store(entry, undefined)
 }
@@ -84,12 +84,12 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): re
 }
 
 /** The unschedule tasks for the targets of units that have become global or no longer exist (trap 58), by name. */
-function clearStaleTargets({ stored }: ClusterModel): readonly ClusterTask[] {
-  const ofGlobals = [...stored.targetedGlobals].flatMap(({ unit, storedMachine: machine }): readonly ClusterTask[] =>
-    machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: globalTargetReason }],
+function clearStaleTargets({ stored }: ClusterModel): readonly EngineTask[] {
+  const ofGlobals = [...stored.targetedGlobals].flatMap(({ unit, storedMachine: machine }): readonly EngineTask[] =>
+    machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: unscheduleGlobalReason }],
   )
   const ofNobody = [...stored.orphans].map(
-    ([unit, machine]): ClusterTask => ({ kind: 'unschedule', unit, machine, reason: orphanTargetReason }),
+    ([unit, machine]): EngineTask => ({ kind: 'unschedule', unit, machine, reason: unscheduleMissingUnitReason }),
   )
   return [...ofGlobals, ...ofNobody].sort((one, other) => compareText(one.unit, other.unit))
 }

@@ -2,26 +2,26 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
-import type { ClusterTask } from '../model.ts'
+import type { EngineTask } from '../model.ts'
 import { unableToRunReason } from './reason.ts'
 
 export type PlanStep = {
-  readonly task: ClusterTask
+  readonly task: EngineTask
   readonly entry: UnitEntry
   /** In the first phase, which checks whether scheduled units can stay: the unit whose check caused this step. */
   readonly cause: UnitEntry | undefined
 }
 
-export type Draft = ReturnType<typeof createDraft>
+export type DraftPlan = ReturnType<typeof createDraftPlan>
 
-export function createDraft(model: ClusterModel) {
+export function createDraftPlan(model: ClusterModel) {
   const steps: PlanStep[] = []
   const left = new Set<UnitEntry>()
   const lateLeaves: UnitEntry[] = []
   let cause: UnitEntry | undefined
   let isFirstPhase = true
   let hasDetours = false
-  const push = (task: ClusterTask, entry: UnitEntry): void => {
+  const push = (task: EngineTask, entry: UnitEntry): void => {
     steps.push({ task, entry, cause: isFirstPhase ? cause : undefined })
   }
   return {
@@ -45,7 +45,7 @@ export function createDraft(model: ClusterModel) {
       model.move(entry, machine.id)
     },
     /** Records a task without changing the model. */
-    note: (entry: UnitEntry, task: ClusterTask): void => {
+    note: (entry: UnitEntry, task: EngineTask): void => {
       hasDetours = true
       push(task, entry)
     },
@@ -86,6 +86,6 @@ export function createDraft(model: ClusterModel) {
 function lateLeave(entry: UnitEntry): PlanStep {
   const { unit, storedMachine: machine = '' } = entry
   const reason = unableToRunReason(unit.name, machine, { kind: 'machine-gone' })
-  const task: ClusterTask = { kind: 'unschedule', unit: unit.name, machine, reason }
+  const task: EngineTask = { kind: 'unschedule', unit: unit.name, machine, reason }
   return { task, entry, cause: entry }
 }

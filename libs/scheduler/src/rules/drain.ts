@@ -8,11 +8,11 @@ import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 export const isNotDrained = ({ isDrained }: Machine): boolean => isDrained !== true
 
 /** The cluster state without its drained machines, as the engine plans it. */
-export const withoutDrained = (state: ClusterState): ClusterState => ({
+export const withoutDrainedMachines = (state: ClusterState): ClusterState => ({
   ...state,
   machines: state.machines.filter(isNotDrained),
 })
 
 /** The planner changes for draining these machines. */
-export const drainMachines = (ids: readonly string[]): readonly ClusterChange[] =>
+export const machineDrainChanges = (ids: readonly string[]): readonly ClusterChange[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))

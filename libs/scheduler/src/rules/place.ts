@@ -1,7 +1,7 @@
 /** Selects the machine for a pending unit: the least loaded one that can run it, then the smallest ID. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { penaltyOf } from './placement-rules.ts'
+import { placementPenalty } from './placement-rules.ts'
 
 /**
  * The least loaded of the machines with the lowest penalty; `undefined` if every machine is filtered out. The search goes
@@ -11,7 +11,7 @@ export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEnt
   let fallback: MachineEntry | undefined
   let lowestPenalty = Number.POSITIVE_INFINITY
   const isGood = (machine: MachineEntry): boolean => {
-    const penalty = penaltyOf(model, entry, machine)
+    const penalty = placementPenalty(model, entry, machine)
     if (penalty === 0) return true
     if (penalty < lowestPenalty) {
       fallback = machine

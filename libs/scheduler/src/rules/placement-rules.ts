@@ -9,13 +9,13 @@ import {
   conflictBetween,
   firstByName,
   type MachineEntry,
-  replaceBetween,
+  replacesRelation,
   type UnitEntry,
 } from '../indexes/entries.ts'
 import { type MissingMetadata, missingMetadata } from './metadata.ts'
 
 /** Whether a machine can run a unit: `fits`, or the first rule that objects, with its details. */
-export type Verdict =
+export type PlacementVerdict =
   | { readonly kind: 'fits' }
   /** MachineID asks for another machine. */
   | { readonly kind: 'machine-id'; readonly required: string }
@@ -35,15 +35,15 @@ export type Verdict =
   | { readonly kind: 'machine-gone' }
 
 /** The verdict on a unit for one machine. */
-export type MachineVerdict = { readonly machine: string; readonly verdict: Verdict }
+export type MachineVerdict = { readonly machine: string; readonly verdict: PlacementVerdict }
 
 type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result
 
 /** A hard constraint. `passes` is on the planner's hot path and must not allocate; `explain` runs only after it has failed. */
-type Filter = { readonly passes: Rule<boolean>; readonly explain: Rule<Verdict | undefined> }
+type Filter = { readonly passes: Rule<boolean>; readonly explain: Rule<PlacementVerdict | undefined> }
 
 /** A preference. The machine with the lowest sum of penalties wins, and among those the least loaded one. */
-type Score = { readonly penalty: Rule<number>; readonly explain: Rule<Verdict | undefined> }
+type Score = { readonly penalty: Rule<number>; readonly explain: Rule<PlacementVerdict | undefined> }
 
 const cordonFilter: Filter = {
   // A cordon does not apply to global units, or to units that are already on the machine.
@@ -65,15 +65,18 @@ const metadataFilter: Filter = {
 }
 
 const machineOfFilter: Filter = {
-  passes: (model, entry, machine) => missingPeer(model, entry, machine) === undefined,
-  explain: (model, entry, machine) => ({ kind: 'peer-missing', peer: missingPeer(model, entry, machine) ?? '' }),
+  passes: (model, entry, machine) => findMissingMachineOfPeer(model, entry, machine) === undefined,
+  explain: (model, entry, machine) => ({
+    kind: 'peer-missing',
+    peer: findMissingMachineOfPeer(model, entry, machine) ?? '',
+  }),
 }
 
 const conflictsFilter: Filter = {
   passes: (_, entry, { units }) => !units.hasConflict(entry),
   explain(_, entry, { units }) {
     const other = units.firstConflict(entry)
-    return other && conflictWith(entry, other)
+    return other && conflictVerdict(entry, other)
   },
 }
 
@@ -83,7 +86,7 @@ const replacesScore: Score = {
     if (!units.mayReplace(entry) || policy.replacement !== 'replaced-unit-if-it-fits') return 0
     let penalty = 0
     for (const other of units.members) {
-      const relation = replaceBetween(entry, other)
+      const relation = replacesRelation(entry, other)
       if (relation === 'replaced-by') return 2
       if (relation === 'replaces') penalty = 1
     }
@@ -91,7 +94,7 @@ const replacesScore: Score = {
   },
   explain(_, entry, { units }) {
     const other = units.firstReplace(entry)
-    const direction = other && replaceBetween(entry, other)
+    const direction = other && replacesRelation(entry, other)
     return other && direction && { kind: 'replace', unit: other.unit.name, direction }
   },
 }
@@ -102,7 +105,7 @@ const filters: readonly Filter[] = [cordonFilter, ...requirementFilters, conflic
 const scores: readonly Score[] = [replacesScore]
 
 /** How badly a machine suits a unit: 0 is ideal, and `Infinity` means that a filter rules it out. */
-export function penaltyOf(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
+export function placementPenalty(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
   for (const filter of filters) if (!filter.passes(model, entry, machine)) return Number.POSITIVE_INFINITY
   let sum = 0
   for (const score of scores) sum += score.penalty(model, entry, machine)
@@ -120,15 +123,19 @@ export function verdictsPerMachine(model: ClusterModel, unitName: string): reado
 }
 
 /** The verdict on a unit for the machine that it is already on. */
-export function verdictOnCurrentMachine(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
+export function verdictOnCurrentMachine(
+  model: ClusterModel,
+  entry: UnitEntry,
+  machine: MachineEntry,
+): PlacementVerdict {
   const unmet = unmetRequirement(model, entry, machine)
   if (unmet !== undefined) return unmet
   const other = evictingConflict(model, entry, machine)
-  return other === undefined ? scoreVerdict(model, entry, machine) : conflictWith(entry, other)
+  return other === undefined ? scoreVerdict(model, entry, machine) : conflictVerdict(entry, other)
 }
 
 /** The first of the unit's own requirements that the machine does not meet; `undefined` if it meets all. */
-export const unmetRequirement: Rule<Verdict | undefined> = (model, entry, machine) =>
+export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entry, machine) =>
   firstFailure(requirementFilters, model, entry, machine)
 
 function firstFailure(some: readonly Filter[], model: ClusterModel, entry: UnitEntry, machine: MachineEntry) {
@@ -136,9 +143,9 @@ function firstFailure(some: readonly Filter[], model: ClusterModel, entry: UnitE
   return undefined
 }
 
-const fits: Verdict = { kind: 'fits' }
+const fits: PlacementVerdict = { kind: 'fits' }
 
-function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): Verdict {
+function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): PlacementVerdict {
   for (const score of scores) {
     const verdict = score.explain(model, entry, machine)
     if (verdict !== undefined) return verdict
@@ -147,7 +154,7 @@ function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEnt
 }
 
 /** The verdict on a unit that conflicts with `other`. */
-export const conflictWith = (entry: UnitEntry, other: UnitEntry): Verdict => ({
+export const conflictVerdict = (entry: UnitEntry, other: UnitEntry): PlacementVerdict => ({
   kind: 'conflict',
   unit: other.unit.name,
   declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit',
@@ -167,7 +174,11 @@ export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { u
 }
 
 /** The first unit in `MachineOf=` that is not on the machine. */
-export function missingPeer(model: ClusterModel, entry: UnitEntry, { units }: MachineEntry): string | undefined {
+export function findMissingMachineOfPeer(
+  model: ClusterModel,
+  entry: UnitEntry,
+  { units }: MachineEntry,
+): string | undefined {
   for (const name of entry.shape.machineOf) {
     const peer = model.units.byName(name)
     if (peer === undefined || !units.has(peer)) return name

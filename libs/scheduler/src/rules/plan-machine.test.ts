@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { AgentState, CurrentUnit, TargetUnit } from '../model.ts'
+import type { AgentUnitState, CurrentUnit, TargetUnit } from '../model.ts'
 import { defaultPolicy, fleetPolicy, type Policy } from '../policy.ts'
 import { planMachine } from './plan-machine.ts'
 
@@ -13,7 +13,7 @@ const target = (targetState: TargetUnit['targetState'], name = 'a', hash = '1'):
   hash,
   ...(targetState === undefined ? {} : { targetState }),
 })
-const has = (state: AgentState, name = 'a', hash = '1'): CurrentUnit => ({ name, state, hash })
+const has = (state: AgentUnitState, name = 'a', hash = '1'): CurrentUnit => ({ name, state, hash })
 
 describe('planMachine', () => {
   it.each([

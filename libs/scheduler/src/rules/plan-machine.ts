@@ -6,7 +6,7 @@ import type { CurrentUnit, MachineTask, TargetUnit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { effectiveTargetState } from './target-state.ts'
-import type { MachineTarget } from './target-units.ts'
+import type { MachineTargetUnits } from './target-units.ts'
 
 type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
@@ -27,7 +27,7 @@ const reasons = {
  * @param current the units that the machine has, in any order
  */
 export function planMachine(
-  target: Pick<MachineTarget, 'units' | 'isCertain'>,
+  target: Pick<MachineTargetUnits, 'units' | 'isCertain'>,
   current: readonly CurrentUnit[],
   policy: Policy = defaultPolicy,
 ): readonly MachineTask[] {

@@ -2,19 +2,19 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import type { Draft, PlanStep } from './draft.ts'
+import type { DraftPlan, PlanStep } from './draft.ts'
 import { selectMachine } from './place.ts'
 import { verdictOnCurrentMachine } from './placement-rules.ts'
-import { inactiveReason, scheduleReason, unableToRunReason } from './reason.ts'
-import { moveReplaced } from './replace.ts'
+import { scheduleReason, unableToRunReason, unscheduleInactiveReason } from './reason.ts'
+import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
 
 /** The tasks of one round. Each decision sees the ones before it, and no unit is visited twice in a phase. */
-export function planRound(draft: Draft): readonly PlanStep[] {
+export function planRound(draft: DraftPlan): readonly PlanStep[] {
   const { model } = draft
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
   draft.endFirstPhase()
-  if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplaced(draft)
+  if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplacedUnits(draft)
   model.dirty.waiting.inOrder((entry) => {
     if (!isPending(entry)) return
     const machine = selectMachine(model, entry)
@@ -33,14 +33,14 @@ export const isPending = ({ role, machine }: UnitEntry): boolean => role === 'sc
 export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string | undefined {
   const { machine: id } = entry
   if (entry.isGlobal || id === undefined) return undefined
-  if (!entry.isWanted) return inactiveReason
+  if (!entry.isWanted) return unscheduleInactiveReason
   if (entry.liveMachine !== undefined) return undefined
   if (model.machines.byId(id) !== undefined || model.stored.mayBeAlive(id)) return undefined
   return unableToRunReason(entry.unit.name, id, { kind: 'machine-gone' })
 }
 
 /** Checks one scheduled unit, and unschedules it if it cannot stay on its machine. */
-function reviewPlace(draft: Draft, entry: UnitEntry): void {
+function reviewPlace(draft: DraftPlan, entry: UnitEntry): void {
   const { model } = draft
   const reason = unscheduleReason(model, entry)
   if (reason !== undefined) draft.unschedule(entry, reason)
@@ -57,7 +57,7 @@ function reviewPlace(draft: Draft, entry: UnitEntry): void {
  * fleet's replacement: the other unit goes to the least loaded other machine without a check; with no other machine
  * its target is removed while the model keeps it (trap 9).
  */
-function displace(draft: Draft, machine: MachineEntry, name: string, reason: string): void {
+function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason: string): void {
   const { model } = draft
   const displaced = model.units.byName(name)
   if (displaced === undefined) return
@@ -75,6 +75,6 @@ function displace(draft: Draft, machine: MachineEntry, name: string, reason: str
  * Applies fleet 1.0's `Replaces=` handling for one round. `planUntilConverged` uses it under fleet's replacement
  * policy.
  */
-export function displaceReplacedUnits(draft: Draft): void {
+export function displaceReplacedUnits(draft: DraftPlan): void {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
 }

@@ -1,9 +1,9 @@
 /** The reason texts of tasks, worded exactly as fleet logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
-import type { Verdict } from './placement-rules.ts'
+import type { PlacementVerdict } from './placement-rules.ts'
 
 /** Why a unit cannot stay on its machine. `''` for the verdict that it fits. */
-export function unableToRunReason(unit: string, machine: string, verdict: Verdict): string {
+export function unableToRunReason(unit: string, machine: string, verdict: PlacementVerdict): string {
   const unable = (why: string): string => `target Machine(${machine}) unable to run unit: ${why}`
   switch (verdict.kind) {
     case 'fits':
@@ -32,7 +32,7 @@ export function unableToRunReason(unit: string, machine: string, verdict: Verdic
   }
 }
 
-export const inactiveReason = 'target state inactive'
+export const unscheduleInactiveReason = 'target state inactive'
 
 const launchedReason = 'target state launched and unit not scheduled'
 
@@ -43,10 +43,10 @@ export const scheduleReason = (targetState: string): string =>
   targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
 
 /** The logged reason for moving a unit together with its `MachineOf=` peer. fleet never does that. */
-export const followReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
+export const followMachineOfReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
 
 /** Not in fleet, which never removes such a target key (trap 58). */
-export const globalTargetReason = 'global unit needs no target'
+export const unscheduleGlobalReason = 'global unit needs no target'
 
 /** Not in fleet, which never removes such a target key (trap 58). */
-export const orphanTargetReason = 'target of a unit that does not exist'
+export const unscheduleMissingUnitReason = 'target of a unit that does not exist'

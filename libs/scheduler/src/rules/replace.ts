@@ -4,17 +4,23 @@
  */
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import { firstByName, followersOf, type MachineEntry, replaceBetween, type UnitEntry } from '../indexes/entries.ts'
-import type { Draft } from './draft.ts'
-import { missingPeer, penaltyOf } from './placement-rules.ts'
-import { followReason, unableToRunReason } from './reason.ts'
+import {
+  firstByName,
+  type MachineEntry,
+  machineOfDependents,
+  replacesRelation,
+  type UnitEntry,
+} from '../indexes/entries.ts'
+import type { DraftPlan } from './draft.ts'
+import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
+import { followMachineOfReason, unableToRunReason } from './reason.ts'
 
 /**
  * Moves every replaced unit that fits elsewhere, in name order. Each move separates at least one pair and creates none,
  * so repeated calls terminate.
  * @returns whether any unit moved
  */
-export function moveReplaced(draft: Draft): boolean {
+export function moveReplacedUnits(draft: DraftPlan): boolean {
   let moved = false
   const { model } = draft
   const { replaced, stuck, version } = model.dirty
@@ -36,10 +42,10 @@ export function moveReplaced(draft: Draft): boolean {
 
 function replacedBy(entry: UnitEntry, { units }: MachineEntry): UnitEntry | undefined {
   if (!units.has(entry) || !units.mayReplace(entry)) return undefined
-  return firstByName(units.members, (other) => replaceBetween(entry, other) === 'replaced-by')
+  return firstByName(units.members, (other) => replacesRelation(entry, other) === 'replaced-by')
 }
 
-function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineEntry): boolean {
+function moveGroup(draft: DraftPlan, entry: UnitEntry, by: UnitEntry, from: MachineEntry): boolean {
   const { model } = draft
   const group = withFollowers(entry, from)
   const to = model.dirty.untracked(() => destinationOf(model, group, from))
@@ -47,7 +53,7 @@ function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineE
   const { name } = entry.unit
   const verdict = { kind: 'replace', unit: by.unit.name, direction: 'replaced-by' } as const
   const reason = (member: UnitEntry): string =>
-    member === entry ? unableToRunReason(name, from.machine.id, verdict) : followReason(name)
+    member === entry ? unableToRunReason(name, from.machine.id, verdict) : followMachineOfReason(name)
   for (const member of group) draft.unschedule(member, reason(member))
   for (const member of group) draft.schedule(member, to, reason(member))
   return true
@@ -57,7 +63,7 @@ function moveGroup(draft: Draft, entry: UnitEntry, by: UnitEntry, from: MachineE
 function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly UnitEntry[] {
   const group = new Set([entry])
   for (const member of group) {
-    for (const follower of followersOf(member)) if (units.has(follower)) group.add(follower)
+    for (const follower of machineOfDependents(member)) if (units.has(follower)) group.add(follower)
   }
   return [...group]
 }
@@ -67,7 +73,9 @@ function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: M
   for (const member of group) model.move(member, undefined)
   // Once the replaced unit and its dependents have left `from`, another global unit may fit there and displace a global
   // unit that a remaining unit names in `MachineOf=`.
-  const remainComplete = ![...from.units.members].some((entry) => missingPeer(model, entry, from) !== undefined)
+  const remainComplete = ![...from.units.members].some(
+    (entry) => findMissingMachineOfPeer(model, entry, from) !== undefined,
+  )
   const fits = (machine: MachineEntry): boolean => machine !== from && takesAll(model, group, machine)
   const to = remainComplete ? model.machines.leastLoaded(group[0]?.shape.metadata, fits) : undefined
   for (const member of group) model.move(member, from.machine.id)
@@ -80,7 +88,7 @@ function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: Mac
   for (let before = -1; before < entered.size && entered.size < group.length; ) {
     before = entered.size
     for (const member of group) {
-      if (entered.has(member) || penaltyOf(model, member, machine) > 0) continue
+      if (entered.has(member) || placementPenalty(model, member, machine) > 0) continue
       model.move(member, machine.machine.id)
       entered.add(member)
     }

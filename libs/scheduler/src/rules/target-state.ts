@@ -19,5 +19,5 @@ export function effectiveTargetState(unit: WithTargetState, policy: Policy): Tar
 }
 
 /** Whether the unit should be on a machine, which it should unless it is inactive. */
-export const isWanted = (unit: WithTargetState, policy: Policy): boolean =>
+export const shouldBeScheduled = (unit: WithTargetState, policy: Policy): boolean =>
   effectiveTargetState(unit, policy) !== 'inactive'

@@ -1,24 +1,24 @@
 /** The agent's decision about which units its machine should have. Rules: docs/rules/fleet.md §6.1. */
 import { compareByName, type UnitEntry } from '../indexes/entries.ts'
-import { Occupancy } from '../indexes/occupancy.ts'
+import { MachineOccupancy } from '../indexes/occupancy.ts'
 import { prepareUnits } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { hasMetadata } from './metadata.ts'
-import { conflictWith, type Verdict } from './placement-rules.ts'
+import { conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
-export type OwnMachine = Machine & {
+export type LocalMachine = Machine & {
   /** `false` if the registry has no key for this machine (trap 1). Its list of units is then unreliable. */
   readonly isRegistered?: boolean | undefined
 }
 
 /** The units that one machine should have. */
-export type MachineTarget = {
+export type MachineTargetUnits = {
   /** In name order, including inactive units. */
   readonly units: readonly TargetUnit[]
   /** Units that belong on this machine but are refused because of a conflict, in name order. */
-  readonly refused: readonly { readonly unit: string; readonly verdict: Verdict }[]
+  readonly refused: readonly { readonly unit: string; readonly verdict: PlacementVerdict }[]
   /** If `false`, the agent must change nothing until the machine is registered again. */
   readonly isCertain: boolean
 }
@@ -31,9 +31,9 @@ export type MachineTarget = {
  */
 export function targetUnits(
   { units }: ClusterState,
-  machine: OwnMachine,
+  machine: LocalMachine,
   policy: Policy = defaultPolicy,
-): MachineTarget {
+): MachineTargetUnits {
   const isUnregistered = machine.isRegistered === false
   if (isUnregistered && policy.unknownOwnMachine === 'keep-units') return { units: [], refused: [], isCertain: false }
   // fleet reads a directory without the machine's record as a machine with ID "" and no metadata.
@@ -42,14 +42,14 @@ export function targetUnits(
     units.filter((unit) => belongsOn(unit, own)),
     policy,
   )
-  const occupancy = new Occupancy()
+  const occupancy = new MachineOccupancy()
   const accepted: UnitEntry[] = []
-  const refused: { readonly entry: UnitEntry; readonly verdict: Verdict }[] = []
+  const refused: { readonly entry: UnitEntry; readonly verdict: PlacementVerdict }[] = []
   for (const entry of inOrderOfClaim(candidates, policy)) {
     const takesRoom = entry.isWanted || inactiveTakesRoom(entry, policy)
     const other = takesRoom ? occupancy.firstConflict(entry) : undefined
     if (other !== undefined) {
-      refused.push({ entry, verdict: conflictWith(entry, other) })
+      refused.push({ entry, verdict: conflictVerdict(entry, other) })
       continue
     }
     accepted.push(entry)

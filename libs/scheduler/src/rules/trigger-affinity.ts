@@ -4,7 +4,7 @@
  */
 
 import { SetMultimap } from '@cluster/prelude'
-import { triggeredBy, type UnitOption } from '@cluster/unit-file'
+import { triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 
 /** A unit with its parsed options. */
@@ -29,7 +29,7 @@ export function createTriggerAffinity() {
     /** Adds or updates a unit; `undefined` removes it. */
     take(name: string, unit: WrittenUnit | undefined): void {
       const before = units.get(name)?.starts
-      const starts = unit && triggeredBy(name, unit.options)
+      const starts = unit && triggeredUnitName(name, unit.options)
       if (before !== undefined && before !== starts) triggersOf.delete(before, name)
       if (starts !== undefined) triggersOf.add(starts, name)
       if (unit === undefined) units.delete(name)

@@ -1,7 +1,7 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
 import {
-  encodeAttributes,
+  encodeLeaseAttributes,
   parseSubnetEnv,
   parseSubnetKey,
   readLease,
@@ -35,7 +35,7 @@ fuzz(import.meta.url, {
     const subnet = reading.kind === 'lease' ? reading.lease.subnet : reading.subnet
     expect(parseSubnetKey(subnetKey(subnet))).toEqual(subnet)
     if (reading.kind === 'blocked') return reading.fault
-    const written = readLease({ key, value: encodeAttributes(reading.lease.attributes) })
+    const written = readLease({ key, value: encodeLeaseAttributes(reading.lease.attributes) })
     expect(written).toEqual(reading)
     return `lease ${reading.lease.attributes.backendType}`
   },

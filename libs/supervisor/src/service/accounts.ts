@@ -21,7 +21,7 @@ export function findAccount(database: Database, nameOrId: string): Account | und
 }
 
 /** The user or group name for a numeric ID. */
-export const nameOfId = (database: Database, id: number): string | undefined =>
+export const lookUpUserOrGroupName = (database: Database, id: number): string | undefined =>
   readDatabase(database).find((account) => account.id === id)?.name
 
 function readDatabase(database: Database): readonly Account[] {
@@ -49,7 +49,7 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
 /**
  * Creates a check of whether processes can run as a `User=` or `Group=` value, which may contain specifiers like `%i`.
  */
-export const createAccountCheck =
+export const createUserGroupValidator =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {
     const expanded = expandSpecifiers(unitName, value, context)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { isAlive, listProcesses, type ProcessEntry, processesOfUnit, readProcess } from './process-table.ts'
+import { isAlive, listProcesses, type ProcessEntry, readProcess, selectUnitProcesses } from './process-table.ts'
 
 const entry = (pid: number, parentPid: number, session: number, startTicks = pid): ProcessEntry => ({
   pid,
@@ -24,7 +24,7 @@ it('this process is there, and knows its own name', () => {
 it('members are found by session, by parent, and by invocation', () => {
   const processes = [entry(10, 1, 10), entry(11, 10, 10), entry(20, 11, 20), entry(30, 1, 30), entry(40, 1, 40)]
   const invocationOf = (pid: number): string | undefined => (pid === 30 ? 'mine' : undefined)
-  const members = processesOfUnit(
+  const members = selectUnitProcesses(
     processes,
     { leaders: [{ pid: 10, startTicks: 10 }], invocationId: 'mine' },
     invocationOf,
@@ -34,11 +34,13 @@ it('members are found by session, by parent, and by invocation', () => {
 
 it('a session whose number another process got is not ours any more', () => {
   const processes = [entry(10, 1, 10, 999), entry(11, 10, 10)]
-  expect(processesOfUnit(processes, { leaders: [{ pid: 10, startTicks: 10 }], invocationId: undefined })).toEqual([])
+  expect(selectUnitProcesses(processes, { leaders: [{ pid: 10, startTicks: 10 }], invocationId: undefined })).toEqual(
+    [],
+  )
 })
 
 it('what is left of a session without its leader still counts', () => {
-  const members = processesOfUnit([entry(11, 1, 10)], {
+  const members = selectUnitProcesses([entry(11, 1, 10)], {
     leaders: [{ pid: 10, startTicks: 10 }],
     invocationId: undefined,
   })

@@ -57,7 +57,7 @@ export type ProcessSelector = {
  *
  * A process that left its session, lost its parent and cleared its environment is not found.
  */
-export function processesOfUnit(
+export function selectUnitProcesses(
   processes: readonly ProcessEntry[],
   { leaders, invocationId }: ProcessSelector,
   invocationOf: (pid: number) => string | undefined = readInvocationId,

@@ -1,4 +1,4 @@
-import { type ExecKey, execKeys, restartPolicies, type ServiceRules } from '@cluster/unit-manager'
+import { type ExecKey, execKeys, restartPolicies, type ServiceLifecycleSettings } from '@cluster/unit-manager'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type ServiceEffect, type ServiceEvent, shouldRestart, stepService } from './service-machine.ts'
@@ -17,8 +17,8 @@ const killed = (signal: number): ProcessExit => ({ kind: 'killed', signal })
 
 function rulesWith(
   commands: Partial<Record<ExecKey, number | 'ignored'>>,
-  change: Partial<ServiceRules> = {},
-): ServiceRules {
+  change: Partial<ServiceLifecycleSettings> = {},
+): ServiceLifecycleSettings {
   const listOf = (key: ExecKey): readonly { ignoreFailure: boolean }[] => {
     const count = commands[key]
     return count === 'ignored'
@@ -57,7 +57,7 @@ function rulesWith(
 }
 
 /** A host that starts what it is asked to, at a time of its own; processes end when the story says so. */
-function createHost(rules: ServiceRules) {
+function createHost(rules: ServiceLifecycleSettings) {
   let state: ServiceState = initialServiceState
   let nowMs = 0
   let lastPid = 100
@@ -380,7 +380,7 @@ const anyCommands = fc.record(
   >,
 )
 
-const anyRules: fc.Arbitrary<ServiceRules> = fc
+const anyRules: fc.Arbitrary<ServiceLifecycleSettings> = fc
   .record({
     commands: anyCommands,
     type: fc.constantFrom('simple', 'exec', 'oneshot'),

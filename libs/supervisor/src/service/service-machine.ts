@@ -3,15 +3,15 @@
  * execute. States, results and their order follow systemd.service(5) and systemd's service.c.
  */
 
-import type { ExecKey, ExitSet, ServiceRules } from '@cluster/unit-manager'
+import type { ExecKey, ExitStatusSet, ServiceLifecycleSettings } from '@cluster/unit-manager'
 import {
-  activeStateOf,
-  type CommandRef,
+  type ExecCommandRef,
   initialServiceState,
   type ProcessExit,
   type ServiceResult,
   type ServiceState,
   type ServiceSubState,
+  subStateToActiveState,
 } from './service-state.ts'
 
 /** `control`: every process that the manager runs beside the main one, such as `ExecStop=`. */
@@ -38,7 +38,7 @@ export type ServiceEvent =
 
 export type ServiceEffect =
   /** Spawn a command. The caller replies with a `spawned` event, or with `exited` if it cannot be started. */
-  | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: CommandRef }
+  | { readonly type: 'spawn'; readonly role: ProcessRole; readonly place: ExecCommandRef }
   /** Send a signal; the caller replies with `signalled`. `everyone` includes processes other than main and control. */
   | { readonly type: 'kill'; readonly signal: number; readonly hangUp: boolean; readonly everyone: boolean }
   /** Sends SIGKILL to the control process (such as `ExecReload=`) that was running before this transition. */
@@ -46,19 +46,24 @@ export type ServiceEffect =
   /** `RestartSec=` has elapsed; the caller responds with a `restart` event. */
   | { readonly type: 'restart-due' }
 
-export type ServiceStep = { readonly state: ServiceState; readonly effects: readonly ServiceEffect[] }
+export type ServiceTransition = { readonly state: ServiceState; readonly effects: readonly ServiceEffect[] }
 
 /**
  * Whether the state waits for all processes to exit. They may not be our children, so the caller must poll for `gone`.
  */
-export const waitsForProcesses = (subState: ServiceSubState): boolean => /-sig(term|kill)$/.test(subState)
+export const isSigtermOrSigkillState = (subState: ServiceSubState): boolean => /-sig(term|kill)$/.test(subState)
 
 /**
  * Returns the next state and the effects to execute. An event that does not apply to the state is ignored.
  *
  * @param nowMs monotonic time
  */
-export function stepService(rules: ServiceRules, state: ServiceState, event: ServiceEvent, nowMs: number): ServiceStep {
+export function stepService(
+  rules: ServiceLifecycleSettings,
+  state: ServiceState,
+  event: ServiceEvent,
+  nowMs: number,
+): ServiceTransition {
   const step: Step = { rules, nowMs, state, effects: [] }
   switch (event.type) {
     case 'start':
@@ -100,7 +105,7 @@ export function stepService(rules: ServiceRules, state: ServiceState, event: Ser
 
 /** Accumulates the new state and the effects of one event. `state` is replaced, never mutated. */
 type Step = {
-  readonly rules: ServiceRules
+  readonly rules: ServiceLifecycleSettings
   readonly nowMs: number
   state: ServiceState
   readonly effects: ServiceEffect[]
@@ -127,7 +132,7 @@ const has = ({ rules }: Step, key: ExecKey): boolean => rules.commands[key].leng
 
 /** Emits a `spawn` effect: the main process for `ExecStart=`, a control process for every other key. */
 function spawn(step: Step, key: ExecKey, index = 0): Step {
-  const place: CommandRef = { key, index }
+  const place: ExecCommandRef = { key, index }
   const role = key === 'ExecStart' ? 'main' : 'control'
   set(step, role === 'main' ? { mainCommand: place } : { controlCommand: place })
   step.effects.push({ type: 'spawn', role, place })
@@ -229,7 +234,7 @@ function onStop(step: Step): Step {
   if (subState === 'auto-restart') return enter(step, result === 'success' ? 'dead' : 'failed')
   if (subState === 'running' || subState === 'exited') return enterStop(step, 'success')
   // A service that is already stopping only needs `stopAsked`, which prevents the automatic restart.
-  return activeStateOf(subState) === 'deactivating' ? step : enterSignal(step, 'stop-sigterm', 'success')
+  return subStateToActiveState(subState) === 'deactivating' ? step : enterSignal(step, 'stop-sigterm', 'success')
 }
 
 function onReload(step: Step): Step {
@@ -283,7 +288,7 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
   set(step, { controlPid: undefined, controlCommand: undefined })
   if (isToBlame) set(step, { failedCommand: { place, exit } })
   const { subState } = step.state
-  if (waitsForProcesses(subState)) return leaveSignalIfGone(step, result)
+  if (isSigtermOrSigkillState(subState)) return leaveSignalIfGone(step, result)
   const isInSequence = /^(condition|start-pre|start-post|reload|stop|stop-post)$/.test(subState)
   const hasNext = isInSequence && result === 'success' && place.index + 1 < commands.length
   if (hasNext) return spawn(step, place.key, place.index + 1)
@@ -317,7 +322,7 @@ function escalate(step: Step, result: ServiceResult): Step {
 }
 
 function leaveSignal(step: Step, result: ServiceResult): Step {
-  if (!waitsForProcesses(step.state.subState)) return step
+  if (!isSigtermOrSigkillState(step.state.subState)) return step
   return step.state.subState.startsWith('stop') ? enterStopPost(step, result) : enterDead(step, result)
 }
 
@@ -356,10 +361,10 @@ function onDeadline(step: Step): Step {
 /** SIGHUP, SIGINT, SIGPIPE and SIGTERM, which systemd counts as a clean exit of a daemon. */
 const cleanExitSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
 
-const includes = ({ statuses, signals }: ExitSet, exit: ProcessExit): boolean =>
+const includes = ({ statuses, signals }: ExitStatusSet, exit: ProcessExit): boolean =>
   exit.kind === 'exited' ? statuses.has(exit.status) : exit.kind === 'killed' && signals.has(exit.signal)
 
-function isCleanMain({ type, successExits }: ServiceRules, exit: ProcessExit): boolean {
+function isCleanMain({ type, successExits }: ServiceLifecycleSettings, exit: ProcessExit): boolean {
   if (includes(successExits, exit)) return true
   if (exit.kind === 'exited') return exit.status === 0
   return exit.kind === 'killed' && type !== 'oneshot' && cleanExitSignals.has(exit.signal)
@@ -369,7 +374,7 @@ const resultOf = (exit: ProcessExit, isClean: boolean): ServiceResult =>
   isClean ? 'success' : exit.kind === 'killed' ? 'signal' : exit.kind === 'unstarted' ? 'resources' : 'exit-code'
 
 /** Whether `Restart=` and the related exit status lists call for a restart after this result. */
-export function shouldRestart(rules: ServiceRules, { result, mainExit }: ServiceState): boolean {
+export function shouldRestart(rules: ServiceLifecycleSettings, { result, mainExit }: ServiceState): boolean {
   if (result === 'start-limit-hit') return false
   if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
   if (mainExit !== undefined && includes(rules.restartForceExits, mainExit)) return true

@@ -8,17 +8,17 @@ import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
 import type { ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
-import { orUndefined } from '../best-effort.ts'
+import { tryOrUndefined } from '../best-effort.ts'
 import type { UnitLog } from '../unit-log.ts'
-import { isAlive, listProcesses, type ProcessIdentity, processesOfUnit, readProcess } from './process-table.ts'
+import { isAlive, listProcesses, type ProcessIdentity, readProcess, selectUnitProcesses } from './process-table.ts'
 import {
+  isSigtermOrSigkillState,
   type ProcessRole,
   type ServiceEffect,
   type ServiceEvent,
   stepService,
-  waitsForProcesses,
 } from './service-machine.ts'
-import { type CommandRef, initialServiceState, type ServiceState } from './service-state.ts'
+import { type ExecCommandRef, initialServiceState, type ServiceState } from './service-state.ts'
 import { spawnCommand } from './spawn-command.ts'
 
 export type ServiceProcessesOptions = {
@@ -34,21 +34,21 @@ export type ServiceProcessesOptions = {
   readonly onRestartDue: () => void
 }
 
-export type ServiceSnapshot = {
+export type ServiceProcessesSnapshot = {
   readonly state: ServiceState
   readonly leaders: readonly ProcessIdentity[]
   readonly program: string
 }
 
 export type ServiceProcesses = {
-  readonly kept: () => ServiceSnapshot
+  readonly kept: () => ServiceProcessesSnapshot
   /** Replaces the settings and commands of the service. */
   readonly define: (definition: ServiceDefinition) => void
   readonly send: (event: ServiceEvent) => void
   /** Sends SIGKILL to every process, regardless of `KillMode=`. */
   readonly killAll: () => void
   /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
-  readonly adopt: (kept: ServiceSnapshot) => void
+  readonly adopt: (kept: ServiceProcessesSnapshot) => void
   /** Cancels the timers. The processes keep running. */
   readonly close: () => void
 }
@@ -103,7 +103,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       .with({ type: 'restart-due' }, () => options.onRestartDue())
       .exhaustive()
 
-  function spawn(role: ProcessRole, { key, index }: CommandRef): void {
+  function spawn(role: ProcessRole, { key, index }: ExecCommandRef): void {
     const command = definition?.commands[key][index]
     if (definition === undefined || command === undefined) {
       // A daemon-reload removed this command while the sequence was running.
@@ -148,7 +148,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     if (before.subState !== state.subState) polls = 0
     clearTimeout(poll)
     poll = undefined
-    if (adopted.size === 0 && !waitsForProcesses(state.subState)) return
+    if (adopted.size === 0 && !isSigtermOrSigkillState(state.subState)) return
     poll = setTimeout(pollProcesses, backoffMs(pollBackoff, polls++))
   }
 
@@ -159,7 +159,8 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       send({ type: 'exited', role, exit: { kind: 'unknown' } })
     }
     const isAlone = state.mainPid === undefined && state.controlPid === undefined
-    if (isAlone && waitsForProcesses(state.subState) && members({ state, leaders }).length === 0) send({ type: 'gone' })
+    if (isAlone && isSigtermOrSigkillState(state.subState) && members({ state, leaders }).length === 0)
+      send({ type: 'gone' })
     armPoll(state)
   }
 
@@ -196,10 +197,10 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
 }
 
 type KillEffect = Extract<ServiceEffect, { type: 'kill' }>
-type Tracked = Pick<ServiceSnapshot, 'state' | 'leaders'>
+type Tracked = Pick<ServiceProcessesSnapshot, 'state' | 'leaders'>
 
 const members = ({ state, leaders }: Tracked) =>
-  processesOfUnit(listProcesses(), { leaders, invocationId: state.invocationId })
+  selectUnitProcesses(listProcesses(), { leaders, invocationId: state.invocationId })
 
 /** Signals the processes, and tells whether there were any. */
 function signalService(
@@ -251,7 +252,7 @@ function report(say: UnitLog['say'], event: ServiceEvent, before: ServiceState, 
 }
 
 /** Sends a signal; false when there is no such process any more. */
-const signal = (pid: number, number: number): boolean => orUndefined(() => process.kill(pid, number)) ?? false
+const signal = (pid: number, number: number): boolean => tryOrUndefined(() => process.kill(pid, number)) ?? false
 
 /**
  * The variables that systemd sets for a service's processes. @see systemd.exec(5), "Environment Variables Set on

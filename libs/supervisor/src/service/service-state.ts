@@ -26,7 +26,7 @@ export type ServiceSubState = keyof typeof activeStates
 export const serviceSubStates = Object.keys(activeStates) as readonly ServiceSubState[]
 
 /** The ActiveState of a SubState. */
-export const activeStateOf = (subState: ServiceSubState): string => activeStates[subState]
+export const subStateToActiveState = (subState: ServiceSubState): string => activeStates[subState]
 
 const optionalNumber = v.optional(v.number())
 const commandSchema = v.object({ key: v.picklist(execKeys), index: v.number() })
@@ -70,7 +70,7 @@ export type ServiceResult = ServiceState['result']
 /** How a process ended. */
 export type ProcessExit = v.InferOutput<typeof exitSchema>
 /** Identifies a command in the unit file by key and position. */
-export type CommandRef = v.InferOutput<typeof commandSchema>
+export type ExecCommandRef = v.InferOutput<typeof commandSchema>
 
 /** A service that never ran. */
 export const initialServiceState: ServiceState = { subState: 'dead', result: 'success', stopAsked: false, restarts: 0 }

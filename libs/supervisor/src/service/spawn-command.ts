@@ -11,8 +11,8 @@ import {
   commandArguments,
   type Environment,
   type ExecCommand,
-  environmentOf,
   mergeEnvironments,
+  parseEnvAssignments,
   parseEnvironmentFile,
 } from '@cluster/unit-file'
 import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager'
@@ -125,7 +125,7 @@ function readEnvironment({ service, baseEnvironment }: SpawnRequest): Environmen
     }
   }
   const variables = new Map(
-    mergeEnvironments(baseEnvironment, environmentOf(passed), environmentOf(service.environment), ...files),
+    mergeEnvironments(baseEnvironment, parseEnvAssignments(passed), parseEnvAssignments(service.environment), ...files),
   )
   for (const unset of service.unsetEnvironment) {
     const equals = unset.indexOf('=')
@@ -158,7 +158,7 @@ function readIdentity(
     return { status: spawnExitCodes.group, problem: `there is no group ${group}` }
   }
   const home = account?.home ?? own.homedir
-  const environment = account === undefined ? environmentOf([]) : environmentOfUser(account)
+  const environment = account === undefined ? parseEnvAssignments([]) : environmentOfUser(account)
   // Only root can switch users. For other users, the load check has already refused a different `User=`.
   if (isPrivileged || own.uid !== 0) return { home, environment }
   const gid = groupId ?? account?.groupId
@@ -175,7 +175,7 @@ const findUser = (user: string): Account | undefined =>
   (/^\d+$/.test(user) ? { name: user, id: Number(user), home: '/', shell: '/bin/sh' } : undefined)
 
 const environmentOfUser = ({ name, home = '/', shell = '/bin/sh' }: Account): Environment =>
-  environmentOf([`HOME=${home}`, `LOGNAME=${name}`, `USER=${name}`, `SHELL=${shell}`])
+  parseEnvAssignments([`HOME=${home}`, `LOGNAME=${name}`, `USER=${name}`, `SHELL=${shell}`])
 
 function workingDirectoryOf({ workingDirectory }: ServiceDefinition, home: string): string | undefined {
   const { path, isOptional } = workingDirectory

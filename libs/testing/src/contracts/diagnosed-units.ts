@@ -1,15 +1,15 @@
 /** Units that cannot start on an ordinary machine, with the diagnosis that is expected for each. */
-import type { UnitReasonKind } from '@cluster/unit-manager'
+import type { UnitFailureReasonKind } from '@cluster/unit-manager'
 
-export type DiagnosedUnit = {
+export type FailingUnitFixture = {
   readonly name: string
   readonly text: string
-  readonly kind: UnitReasonKind
+  readonly kind: UnitFailureReasonKind
   /** Text that the blamed line of the unit file contains; absent if the diagnosis names no line. */
   readonly line?: string | undefined
 }
 
-const service = (name: string, lines: string, kind: UnitReasonKind, line?: string): DiagnosedUnit => ({
+const service = (name: string, lines: string, kind: UnitFailureReasonKind, line?: string): FailingUnitFixture => ({
   name: `contract-why-${name}.service`,
   text: `[Service]\n${lines}\n`,
   kind,
@@ -18,7 +18,7 @@ const service = (name: string, lines: string, kind: UnitReasonKind, line?: strin
 
 const sleeps = 'ExecStart=/bin/sleep infinity'
 
-export const diagnosedUnits: readonly DiagnosedUnit[] = [
+export const failingUnitFixtures: readonly FailingUnitFixture[] = [
   {
     name: 'contract-why-address.socket',
     text: '[Socket]\nListenStream=/dev/null/socket\nService=contract-why-quick.service\n',

@@ -13,7 +13,7 @@ import { createModelKv } from '../fakes/model-kv.ts'
 import { createManualClock } from '../manual-clock.ts'
 
 /** A store for one run of the suite. Each test works below a prefix of its own. */
-export type ContractStore = {
+export type KvStoreUnderTest = {
   readonly kv: Kv
   /** Advances the store's clock. Absent for a store that runs in real time. */
   readonly advance?: (ms: number) => Promise<void>
@@ -23,7 +23,7 @@ export type ContractStore = {
 }
 
 /** Optional behaviour in which stores differ. */
-export type ContractSupports = {
+export type KvOptionalFeatures = {
   /**
    * `watch` accepts a call without revision and signal, and then runs from now until the store is closed. Default:
    * false.
@@ -42,22 +42,22 @@ export type ContractSupports = {
 
 export type ContractOptions = {
   readonly name: string
-  readonly open: () => Promise<ContractStore>
-  readonly supports: ContractSupports
+  readonly open: () => Promise<KvStoreUnderTest>
+  readonly supports: KvOptionalFeatures
 }
 
 /** Registers the contract's tests with vitest. */
 export function kvContract({ name, open, supports }: ContractOptions): void {
   const { remakes = true } = supports
   describe(`${name} keeps the contract of a key-value store`, () => {
-    let opened: ContractStore | undefined
+    let opened: KvStoreUnderTest | undefined
     let prefixes = 0
     beforeAll(async () => {
       opened = await open()
     })
     afterAll(() => opened?.close())
 
-    const store = (): ContractStore => {
+    const store = (): KvStoreUnderTest => {
       if (opened === undefined) throw new Error('the store was not opened')
       return opened
     }

@@ -4,7 +4,7 @@
  */
 import { deepStrictEqual, match, notStrictEqual, ok, rejects, strictEqual } from 'node:assert/strict'
 import { isClusterError } from '@cluster/prelude'
-import type { JobKind, LoadableUnit, UnitManager, UnitRuntime } from '@cluster/unit-manager'
+import type { JobKind, LoadableUnit, UnitManager, UnitRuntimeState } from '@cluster/unit-manager'
 import { hasEnded, loadableUnit } from '@cluster/unit-manager'
 
 /** Opens a manager. All calls within one case reach the same machine, like a daemon that restarts. */
@@ -32,12 +32,12 @@ async function withUnits(
 }
 
 /** Lists the unit after every change until the predicate holds. On a timeout, the error shows the last state. */
-export async function until(
+export async function waitForUnitState(
   units: UnitManager,
   name: string,
   wanted: string,
-  holds: (runtime: UnitRuntime) => boolean,
-): Promise<UnitRuntime> {
+  holds: (runtime: UnitRuntimeState) => boolean,
+): Promise<UnitRuntimeState> {
   const limit = AbortSignal.timeout(waitLimitMs)
   const changes = units.changes(limit)
   let last = (await units.list()).get(name)
@@ -51,13 +51,13 @@ export async function until(
 }
 
 /** Waits until the unit's most recent job has finished. */
-const untilDone = (units: UnitManager, name: string, kind: JobKind): Promise<UnitRuntime> =>
-  until(units, name, `through its ${kind}`, ({ job }) => job?.kind === kind && job.result !== 'running')
+const untilDone = (units: UnitManager, name: string, kind: JobKind): Promise<UnitRuntimeState> =>
+  waitForUnitState(units, name, `through its ${kind}`, ({ job }) => job?.kind === kind && job.result !== 'running')
 
-export const isRunning = (runtime: UnitRuntime): boolean =>
+export const isRunning = (runtime: UnitRuntimeState): boolean =>
   runtime.activeState === 'active' && runtime.subState === 'running'
 
-const present = (unit: UnitRuntime | undefined): UnitRuntime => {
+const present = (unit: UnitRuntimeState | undefined): UnitRuntimeState => {
   if (unit === undefined) throw new Error('the unit is not listed')
   return unit
 }
@@ -102,7 +102,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-start.service', sleeper('started'))
         await units.reload()
         await units.start('contract-start.service')
-        const seen = await until(units, 'contract-start.service', 'running', isRunning)
+        const seen = await waitForUnitState(units, 'contract-start.service', 'running', isRunning)
         strictEqual(seen.result, 'success')
         ok(seen.mainPid !== undefined && seen.mainPid > 1)
         match(seen.invocationId ?? '', /^[0-9a-f]{32}$/)
@@ -125,9 +125,9 @@ export const contractCases: readonly ContractCase[] = [
         deepStrictEqual(refused.atMostOne, { graceMs: 600_000, wasInterrupted: true })
         await units.setFencingDeadline(name, forMs(600_000))
         await units.start(name)
-        strictEqual((await until(units, name, 'running', isRunning)).atMostOne?.wasInterrupted, false)
+        strictEqual((await waitForUnitState(units, name, 'running', isRunning)).atMostOne?.wasInterrupted, false)
         await units.setFencingDeadline(name, forMs(100))
-        const ended = await until(units, name, 'ended', ({ activeState }) => hasEnded(activeState))
+        const ended = await waitForUnitState(units, name, 'ended', ({ activeState }) => hasEnded(activeState))
         strictEqual(ended.atMostOne?.wasInterrupted, true)
       }),
   },
@@ -138,7 +138,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-again.service', sleeper('started twice'))
         await units.reload()
         await units.start('contract-again.service')
-        const first = await until(units, 'contract-again.service', 'running', isRunning)
+        const first = await waitForUnitState(units, 'contract-again.service', 'running', isRunning)
         await units.start('contract-again.service')
         const second = present((await units.list()).get('contract-again.service'))
         deepStrictEqual([second.mainPid, second.invocationId], [first.mainPid, first.invocationId])
@@ -151,13 +151,18 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-stop.service', sleeper('stopped'))
         await units.reload()
         await units.start('contract-stop.service')
-        const first = await until(units, 'contract-stop.service', 'running', isRunning)
+        const first = await waitForUnitState(units, 'contract-stop.service', 'running', isRunning)
         await units.stop('contract-stop.service')
-        const stopped = await until(units, 'contract-stop.service', 'dead', ({ subState }) => subState === 'dead')
+        const stopped = await waitForUnitState(
+          units,
+          'contract-stop.service',
+          'dead',
+          ({ subState }) => subState === 'dead',
+        )
         strictEqual(stopped.activeState, 'inactive')
         await units.stop('contract-stop.service')
         await units.start('contract-stop.service')
-        const second = await until(units, 'contract-stop.service', 'running', isRunning)
+        const second = await waitForUnitState(units, 'contract-stop.service', 'running', isRunning)
         notStrictEqual(second.invocationId, first.invocationId)
       }),
   },
@@ -168,7 +173,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-unload.service', sleeper('unloaded'))
         await units.reload()
         await units.start('contract-unload.service')
-        await until(units, 'contract-unload.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-unload.service', 'running', isRunning)
         await units.unload('contract-unload.service')
         strictEqual((await units.list()).has('contract-unload.service'), false)
         await rejects(units.start('contract-unload.service'), hasCode('systemd/refused'))
@@ -183,7 +188,12 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-failed.service', unit)
         await units.reload()
         await units.start('contract-failed.service')
-        await until(units, 'contract-failed.service', 'failed', ({ activeState }) => activeState === 'failed')
+        await waitForUnitState(
+          units,
+          'contract-failed.service',
+          'failed',
+          ({ activeState }) => activeState === 'failed',
+        )
         await units.unload('contract-failed.service')
         await units.reload()
         await units.load('contract-failed.service', sleeper('clean'))
@@ -214,7 +224,12 @@ export const contractCases: readonly ContractCase[] = [
         )
         await units.reload()
         await units.start('contract-oneshot.service')
-        const seen = await until(units, 'contract-oneshot.service', 'exited', ({ subState }) => subState === 'exited')
+        const seen = await waitForUnitState(
+          units,
+          'contract-oneshot.service',
+          'exited',
+          ({ subState }) => subState === 'exited',
+        )
         strictEqual(seen.activeState, 'active')
         strictEqual(seen.result, 'success')
         strictEqual(seen.mainPid, undefined)
@@ -279,8 +294,8 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-absent.service', loadableUnit('[Service]\nExecStart=/nonexistent/contract\n'))
         await units.reload()
         await units.start('contract-absent.service')
-        const isFailed = ({ activeState }: UnitRuntime): boolean => activeState === 'failed'
-        const seen = await until(units, 'contract-absent.service', 'failed', isFailed)
+        const isFailed = ({ activeState }: UnitRuntimeState): boolean => activeState === 'failed'
+        const seen = await waitForUnitState(units, 'contract-absent.service', 'failed', isFailed)
         deepStrictEqual([seen.result, seen.exit], ['exit-code', { kind: 'exited', status: 203 }])
       }),
   },
@@ -324,13 +339,14 @@ export const contractCases: readonly ContractCase[] = [
           await units.load('contract-beside.service', text(''))
           await units.reload()
           await units.start('contract-app.service')
-          const app = await until(units, 'contract-app.service', 'running', isRunning)
+          const app = await waitForUnitState(units, 'contract-app.service', 'running', isRunning)
           await units.start('contract-beside.service')
-          const beside = await until(units, 'contract-beside.service', 'running', isRunning)
+          const beside = await waitForUnitState(units, 'contract-beside.service', 'running', isRunning)
           await units.restart('contract-db.service')
           await untilDone(units, 'contract-db.service', 'restart')
-          const isAnother = (seen: UnitRuntime): boolean => isRunning(seen) && seen.invocationId !== app.invocationId
-          await until(units, 'contract-app.service', 'running anew', isAnother)
+          const isAnother = (seen: UnitRuntimeState): boolean =>
+            isRunning(seen) && seen.invocationId !== app.invocationId
+          await waitForUnitState(units, 'contract-app.service', 'running anew', isAnother)
           const now = await units.list()
           strictEqual(present(now.get('contract-beside.service')).invocationId, beside.invocationId)
           strictEqual(present(now.get('contract-idle.service')).activeState, 'inactive')
@@ -357,7 +373,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-needed.service', sleeper('mended'))
         await units.reload()
         await units.start('contract-needs.service')
-        const now = await until(units, 'contract-needs.service', 'running', isRunning)
+        const now = await waitForUnitState(units, 'contract-needs.service', 'running', isRunning)
         strictEqual(now.problem, undefined)
       }),
   },
@@ -402,7 +418,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-long.service', loadableUnit(text))
         await units.reload()
         await units.start('contract-long.service')
-        await until(units, 'contract-long.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-long.service', 'running', isRunning)
       }),
   },
   {
@@ -412,14 +428,14 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-over.service', sleeper('old'))
         await units.reload()
         await units.start('contract-over.service')
-        const before = await until(units, 'contract-over.service', 'running', isRunning)
+        const before = await waitForUnitState(units, 'contract-over.service', 'running', isRunning)
         const replacement = loadableUnit('[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n')
         await units.load('contract-over.service', replacement)
         await units.reload()
         const between = present((await units.list()).get('contract-over.service'))
         deepStrictEqual([between.invocationId, between.hash], [before.invocationId, replacement.hash])
         await units.restart('contract-over.service')
-        await until(units, 'contract-over.service', 'exited', ({ subState }) => subState === 'exited')
+        await waitForUnitState(units, 'contract-over.service', 'exited', ({ subState }) => subState === 'exited')
       }),
   },
   {
@@ -440,7 +456,12 @@ export const contractCases: readonly ContractCase[] = [
             ['contractkinds.slice', 'active'],
           ] as const) {
             await units.start(name)
-            await until(units, name, subState, (seen) => seen.activeState === 'active' && seen.subState === subState)
+            await waitForUnitState(
+              units,
+              name,
+              subState,
+              (seen) => seen.activeState === 'active' && seen.subState === subState,
+            )
           }
           deepStrictEqual([...(await units.list()).keys()].filter((name) => /^contract-?kinds/.test(name)).sort(), [
             'contract-kinds.service',
@@ -458,7 +479,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-x@a\\x2db:1.service', sleeper('instance'))
         await units.reload()
         await units.start('contract-x@a\\x2db:1.service')
-        await until(units, 'contract-x@a\\x2db:1.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-x@a\\x2db:1.service', 'running', isRunning)
       }),
   },
   {
@@ -486,7 +507,7 @@ export const contractCases: readonly ContractCase[] = [
         ok(seen.problem !== undefined && seen.problem !== '')
         await rejects(units.start('contract-bad.service'), hasCode('systemd/refused'))
         await units.start('contract-beside.service')
-        await until(units, 'contract-beside.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-beside.service', 'running', isRunning)
       }),
   },
   {
@@ -499,7 +520,7 @@ export const contractCases: readonly ContractCase[] = [
         await units.load('contract-install.service', unit)
         await units.reload()
         await units.start('contract-install.service')
-        await until(units, 'contract-install.service', 'running', isRunning)
+        await waitForUnitState(units, 'contract-install.service', 'running', isRunning)
         await units.unload('contract-install.service')
         strictEqual((await units.list()).has('contract-install.service'), false)
       }),
@@ -512,7 +533,7 @@ export const contractCases: readonly ContractCase[] = [
         await first.load('contract-outlive.service', unit)
         await first.reload()
         await first.start('contract-outlive.service')
-        const before = await until(first, 'contract-outlive.service', 'running', isRunning)
+        const before = await waitForUnitState(first, 'contract-outlive.service', 'running', isRunning)
         await using second = await open()
         const after = present((await second.list()).get('contract-outlive.service'))
         // `job` is left out of the comparison, because only the manager that queued the job knows it.

@@ -5,13 +5,13 @@
  */
 import { contractCases, type OpenUnitManager } from './unit-manager-cases.ts'
 
-export { type DiagnosedUnit, diagnosedUnits } from './diagnosed-units.ts'
+export { type FailingUnitFixture, failingUnitFixtures } from './diagnosed-units.ts'
 export {
   type ContractCase,
   contractCases,
   isRunning,
   type OpenUnitManager,
-  until,
+  waitForUnitState,
 } from './unit-manager-cases.ts'
 
 /** The functions of a test runner that the suite needs; vitest's `describe` and `it` fit. */

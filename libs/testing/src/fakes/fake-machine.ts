@@ -2,16 +2,16 @@
 import type { Clock } from '@cluster/prelude'
 import type { UnitEvaluation } from '@cluster/unit-file'
 import {
-  createChangeHub,
   createFencer,
   createJobQueue,
+  createUnitChangeEmitter,
   describeCondition,
   hasEnded,
   type LoadableUnit,
   noRelations,
   SystemdError,
-  serviceAlreadyActive,
-  triggerNotLoaded,
+  serviceAlreadyActiveMessage,
+  triggerNotLoadedMessage,
   type UnitDefinition,
   type UnitExit,
   type UnitGraph,
@@ -21,7 +21,7 @@ import {
 export type FakeUnit = {
   file: LoadableUnit
   /** The unit file as of the last reload; undefined before the first one. */
-  read: ReadFile | undefined
+  read: ParsedFakeUnitFile | undefined
   activeState: string
   subState: string
   result: string
@@ -32,7 +32,7 @@ export type FakeUnit = {
   unmetCondition: string | undefined
 }
 
-export type ReadFile = {
+export type ParsedFakeUnitFile = {
   readonly hash: string
   readonly evaluation: UnitEvaluation
   /** Absent if the unit file fails to load. */
@@ -46,7 +46,7 @@ export function createFakeMachine(clock: Clock) {
   const units = new Map<string, FakeUnit>()
   /** The paths of the host's own units, by name. */
   const machineUnits = new Map<string, string>()
-  const hub = createChangeHub()
+  const hub = createUnitChangeEmitter()
   const calls: string[] = []
   /** The log of each unit's current or last invocation. */
   const logs = new Map<string, string[]>()
@@ -182,8 +182,10 @@ function triggerRefusal(
   const triggered = evaluation === undefined ? undefined : triggeredBy(name, evaluation)
   if (triggered === undefined || machineUnits.has(triggered)) return undefined
   const other = units.get(triggered)
-  if (other?.read?.definition === undefined) return triggerNotLoaded(triggered)
-  return unitTypeOf(name) === 'socket' && !hasEnded(other.activeState) ? serviceAlreadyActive(triggered) : undefined
+  if (other?.read?.definition === undefined) return triggerNotLoadedMessage(triggered)
+  return unitTypeOf(name) === 'socket' && !hasEnded(other.activeState)
+    ? serviceAlreadyActiveMessage(triggered)
+    : undefined
 }
 
 const hasFailed = { activeState: 'failed', subState: 'failed' } as const

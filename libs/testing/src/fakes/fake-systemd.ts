@@ -6,25 +6,25 @@
  */
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { hasEnded, type UnitExit, type UnitManager, type UnitRuntime } from '@cluster/unit-manager'
+import { hasEnded, type UnitExit, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 
 import { createFakeMachine } from './fake-machine.ts'
-import { fakeRuntimeOf, openFakeUnitManager } from './fake-unit-manager.ts'
+import { openFakeUnitManager, readFakeUnitState } from './fake-unit-manager.ts'
 
 /** The calls made on the fake, in order: `load a.service`, `reload`, `start a.service`, … */
-export type FakeCall = string
+export type RecordedSystemdCall = string
 
 export type FakeSystemd = {
   /** Opens a manager on this machine. Open another one to simulate a restart of the daemon. */
   readonly open: () => UnitManager
   /** The unit's current state, read without a manager. */
-  readonly runtimeOf: (name: string) => UnitRuntime | undefined
+  readonly runtimeOf: (name: string) => UnitRuntimeState | undefined
   /** The text on disk; undefined when the unit is not loaded. */
   readonly textOf: (name: string) => string | undefined
   /** Names of the units that are active or activating, sorted. */
   readonly upNames: () => readonly string[]
   /** All calls so far, except `list` and `changes`. */
-  readonly calls: () => readonly FakeCall[]
+  readonly calls: () => readonly RecordedSystemdCall[]
   /** The next start of the unit is accepted and then fails: state `failed`, result `exit-code`, status 1. */
   readonly failNextStart: (name: string) => void
   /** Starts of the unit stay `activating`, their job `running`, until `finishStart`; `crash` fails them. */
@@ -64,7 +64,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     open: () => openFakeUnitManager(machine),
     runtimeOf: (name) => {
       const unit = units.get(name)
-      return unit === undefined ? undefined : fakeRuntimeOf(machine, name, unit)
+      return unit === undefined ? undefined : readFakeUnitState(machine, name, unit)
     },
     textOf: (name) => units.get(name)?.file.text,
     upNames: () =>

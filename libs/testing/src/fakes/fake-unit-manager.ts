@@ -1,19 +1,19 @@
 /** The `UnitManager` of the fake systemd. */
-import { anyMachine, atMostOneOfText, evaluateUnit } from '@cluster/unit-file'
+import { evaluateUnit, placeholderSpecifierContext, readAtMostOneFromText } from '@cluster/unit-file'
 import {
   hasEnded,
   type LoadableUnit,
-  logTailOf,
-  nameTaken,
-  readDefinition,
+  lastLogLines,
+  readUnitDefinition,
   requireManageableName,
   SystemdError,
   type UnitManager,
-  type UnitRuntime,
+  type UnitRuntimeState,
+  unitNameTakenError,
   unitTypeOf,
 } from '@cluster/unit-manager'
 
-import type { FakeMachine, FakeUnit, ReadFile } from './fake-machine.ts'
+import type { FakeMachine, FakeUnit, ParsedFakeUnitFile } from './fake-machine.ts'
 
 /** Opens a manager on the machine. Closing it leaves the units running. */
 export function openFakeUnitManager(machine: FakeMachine): UnitManager {
@@ -47,7 +47,9 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
   return {
     list: async () => {
       requireConnection()
-      return new Map([...units.keys()].sort().map((name) => [name, fakeRuntimeOf(machine, name, requireUnit(name))]))
+      return new Map(
+        [...units.keys()].sort().map((name) => [name, readFakeUnitState(machine, name, requireUnit(name))]),
+      )
     },
     load: unitCall('load', load),
     unload: unitCall('unload', unload),
@@ -68,7 +70,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     lastLines: async (name, invocationId) => {
       requireOpen()
       const lines = units.get(name)?.invocationId === invocationId ? (logs.get(name) ?? []) : []
-      return logTailOf(lines.map((message) => ({ message })))
+      return lastLogLines(lines.map((message) => ({ message })))
     },
     changes: (signal) => hub.listen(signal, closed.signal),
     [Symbol.asyncDispose]: async () => closed.abort(),
@@ -77,7 +79,7 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
 
 function load({ units, machineUnits, fencer, hub }: FakeMachine, name: string, file: LoadableUnit): void {
   const path = machineUnits.get(name)
-  if (path !== undefined) throw nameTaken(name, path)
+  if (path !== undefined) throw unitNameTakenError(name, path)
   const [, install = ''] = /^\s*\[Install\]([^[]*)/m.exec(file.text) ?? []
   if (install.includes('=') && !/^\s*(?:WantedBy|RequiredBy|Also|Alias)\s*=/m.test(install)) {
     throw new SystemdError('systemd/refused', `enabling ${name}: the unit carries no install information`)
@@ -85,14 +87,14 @@ function load({ units, machineUnits, fencer, hub }: FakeMachine, name: string, f
   const unit = units.get(name)
   if (unit !== undefined) unit.file = file
   else units.set(name, { file, read: undefined, ...neverRan })
-  fencer.define(name, atMostOneOfText(name, file.text))
+  fencer.define(name, readAtMostOneFromText(name, file.text))
   hub.announce([name])
 }
 
 function run({ machineUnits, jobs, requireUnit }: FakeMachine, name: string, verb: 'start' | 'restart'): void {
   const unit = requireUnit(name)
   const path = machineUnits.get(name)
-  if (path !== undefined) throw nameTaken(name, path)
+  if (path !== undefined) throw unitNameTakenError(name, path)
   if (unit.read === undefined) {
     throw new SystemdError('systemd/refused', `${verb} of ${name}: systemd has not read the unit: reload first`)
   }
@@ -140,10 +142,14 @@ async function unload(machine: FakeMachine, name: string): Promise<void> {
 }
 
 /** The state of a unit, as `UnitManager.list` reports it. */
-export function fakeRuntimeOf({ machineUnits, jobs, fencer }: FakeMachine, name: string, unit: FakeUnit): UnitRuntime {
+export function readFakeUnitState(
+  { machineUnits, jobs, fencer }: FakeMachine,
+  name: string,
+  unit: FakeUnit,
+): UnitRuntimeState {
   const takenBy = machineUnits.get(name)
   if (takenBy !== undefined) {
-    const problem = nameTaken(name, takenBy).message
+    const problem = unitNameTakenError(name, takenBy).message
     return { loadState: 'error', activeState: 'inactive', subState: 'dead', hash: unit.file.hash, problem, takenBy }
   }
   const problem = unit.read?.evaluation.loadError ?? jobs.failureReasonOf(name)
@@ -178,9 +184,9 @@ const neverRan = {
 
 const typesWithResult: ReadonlySet<string> = new Set(['service', 'socket', 'timer', 'path', 'mount', 'automount'])
 
-const readFile = (name: string, { text, hash }: LoadableUnit): ReadFile => {
+const readFile = (name: string, { text, hash }: LoadableUnit): ParsedFakeUnitFile => {
   const evaluation = evaluateUnit(text, { unitName: name })
   return evaluation.loadState === 'loaded'
-    ? { hash, evaluation, definition: readDefinition(evaluation, text, anyMachine) }
+    ? { hash, evaluation, definition: readUnitDefinition(evaluation, text, placeholderSpecifierContext) }
     : { hash, evaluation }
 }

@@ -25,21 +25,24 @@ export type DiskFault =
   | { readonly kind: 'power-cut' }
 
 export type UnsyncedWrite = { readonly path: string; readonly position: number; readonly lengthBytes: number }
-export type UnsyncedName = {
+export type UnsyncedDirectoryChange = {
   readonly kind: 'create' | 'rename' | 'unlink' | 'mkdir'
   readonly path: string
 }
 
 /** Chooses which unflushed changes survive a power cut. Each function is called once per change, in order. */
-export type Survival = {
+export type PowerCutSurvivalPolicy = {
   /** Ranges of the write that reached the disk, relative to it. */
   readonly ofWrite: (write: UnsyncedWrite, number: number) => readonly (readonly [from: number, to: number])[]
-  readonly ofName: (change: UnsyncedName, number: number) => boolean
+  readonly ofName: (change: UnsyncedDirectoryChange, number: number) => boolean
 }
 
 /** Two policies for a power cut: all unflushed changes survive, or none does. */
-export const allSurvives: Survival = { ofWrite: (write) => [[0, write.lengthBytes]], ofName: () => true }
-export const nothingSurvives: Survival = { ofWrite: () => [], ofName: () => false }
+export const keepAllUnsyncedWrites: PowerCutSurvivalPolicy = {
+  ofWrite: (write) => [[0, write.lengthBytes]],
+  ofName: () => true,
+}
+export const dropAllUnsyncedWrites: PowerCutSurvivalPolicy = { ofWrite: () => [], ofName: () => false }
 
 export interface MemoryDisk extends Disk {
   /**
@@ -52,9 +55,9 @@ export interface MemoryDisk extends Disk {
   /** The number of mutating operations so far. */
   readonly operations: number
   readonly unsyncedWrites: readonly UnsyncedWrite[]
-  readonly unsyncedNames: readonly UnsyncedName[]
+  readonly unsyncedNames: readonly UnsyncedDirectoryChange[]
   /** A disk as it may look after a power cut now. This one is not changed. */
-  crash(survival: Survival): MemoryDisk
+  crash(survival: PowerCutSurvivalPolicy): MemoryDisk
   /** A copy that includes unflushed changes, as the disk looks after a crash of the process alone. */
   fork(): MemoryDisk
   /** The content of a file as it is seen now. */
@@ -88,7 +91,7 @@ type Node = {
 
 type NameChange = {
   readonly directory: string
-  readonly change: UnsyncedName
+  readonly change: UnsyncedDirectoryChange
   readonly apply: (names: Map<string, Node>) => void
 }
 
@@ -138,7 +141,7 @@ function diskOf(image: Image): MemoryDisk {
     return change(fault?.kind === 'short-write' ? Math.min(fault.bytes, lengthBytes) : lengthBytes)
   }
   const changeName = (
-    kind: UnsyncedName['kind'],
+    kind: UnsyncedDirectoryChange['kind'],
     path: string,
     directory: string,
     apply: NameChange['apply'],
@@ -342,7 +345,7 @@ function* writesOf({ names }: Image): Generator<{ readonly path: string; readonl
   for (const [path, node] of names) for (const write of node.unsynced) yield { path, node, write }
 }
 
-function afterCrash(image: Image, survival: Survival): Image {
+function afterCrash(image: Image, survival: PowerCutSurvivalPolicy): Image {
   const names = new Map(image.durableNames)
   for (const [number, { change, apply }] of image.changes.entries()) {
     if (survival.ofName(change, number)) apply(names)

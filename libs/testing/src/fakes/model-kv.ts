@@ -5,18 +5,18 @@
 
 import type { Conflict, DeleteOptions, Key, Kv, KvEntry, KvEvent, KvSnapshot, PutOptions, Revision } from '@cluster/kv'
 import {
-  ancestorsOf,
+  ancestorKeys,
   checkKey,
   checkPrefix,
-  checkSignal,
-  checkWatch,
   compareEntries,
-  isBelow,
+  isKeyUnderPrefix,
   KvError,
   parseDeleteOptions,
   parsePutOptions,
   toRevision,
   toWellFormed,
+  validateAbortSignal,
+  validateWatchArguments,
 } from '@cluster/kv'
 import { type Clock, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -109,7 +109,7 @@ class Store {
 
   put(key: Key, value: string, { onlyIf, ttlSeconds, isRefresh }: PutOptions): Result<Revision, Conflict> {
     const found = this.get(key)
-    const blocking = ancestorsOf(key).find((directory) => this.#entries.has(directory))
+    const blocking = ancestorKeys(key).find((directory) => this.#entries.has(directory))
     if (blocking !== undefined) throw new KvError('kv/invalid-key', `key ${key} leads through the value ${blocking}`)
     if (this.#directories.has(key)) {
       // As in etcd: a create on a directory is a conflict; any other write to it is an error.
@@ -117,7 +117,7 @@ class Store {
       throw new KvError('kv/invalid-key', `key ${key} names a directory`)
     }
     if (!preconditionHolds(onlyIf, found)) return conflict(key, found)
-    for (const directory of ancestorsOf(key)) {
+    for (const directory of ancestorKeys(key)) {
       this.#directories.set(directory, (this.#directories.get(directory) ?? new Set<Key>()).add(key))
     }
     const put: WithoutRevision<KvEvent> = { type: 'put', key, value: toWellFormed(value), ...onlyTtl(ttlSeconds) }
@@ -147,7 +147,7 @@ class Store {
     } else if (this.#directories.has(prefix)) {
       for (const key of this.#directories.get(prefix) ?? []) this.#remove(key)
       for (const key of this.#directories.keys())
-        if (key === prefix || isBelow(prefix, key)) this.#directories.delete(key)
+        if (key === prefix || isKeyUnderPrefix(prefix, key)) this.#directories.delete(key)
       this.#record({ type: 'delete-prefix', key: prefix, expired: false })
     }
     return this.revision
@@ -197,7 +197,7 @@ class Store {
   }
 
   #remove(key: Key): boolean {
-    for (const directory of ancestorsOf(key)) this.#directories.get(directory)?.delete(key)
+    for (const directory of ancestorKeys(key)) this.#directories.get(directory)?.delete(key)
     return this.#entries.delete(key)
   }
 
@@ -289,7 +289,7 @@ class Connection implements ModelKv {
   }
 
   async *watch(prefix: Key, after: Revision, signal: AbortSignal): AsyncGenerator<readonly KvEvent[], void, undefined> {
-    checkWatch(prefix, after, signal)
+    validateWatchArguments(prefix, after, signal)
     const watcher: Watcher = { prefix, pending: [], wake: () => undefined }
     const wake = (): void => watcher.wake()
     signal.addEventListener('abort', wake)
@@ -344,7 +344,7 @@ class Connection implements ModelKv {
   }
 
   async #request<T>(effect: 'read' | 'write', act: () => T, signal: AbortSignal | undefined): Promise<T> {
-    checkSignal(signal)
+    validateAbortSignal(signal)
     throwIfAborted(signal)
     if (this.#unavailable) throw unavailable()
     if (this.#store.frozen) {
@@ -372,7 +372,7 @@ class Connection implements ModelKv {
   }
 }
 
-const topOf = (key: Key): Key => ancestorsOf(key)[0] ?? key
+const topOf = (key: Key): Key => ancestorKeys(key)[0] ?? key
 
 const onlyTtl = (ttlSeconds: number | undefined): { readonly ttlSeconds?: number } =>
   ttlSeconds === undefined ? {} : { ttlSeconds }
@@ -382,9 +382,9 @@ const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Confli
 
 /** Delivers the event if it concerns the watcher's prefix. A deleted parent is reported as the watcher's own prefix. */
 function tell(watcher: Watcher, event: KvEvent): void {
-  if (isBelow(watcher.prefix, event.key)) watcher.pending.push(event)
+  if (isKeyUnderPrefix(watcher.prefix, event.key)) watcher.pending.push(event)
   else if (event.type !== 'delete-prefix') return
-  else if (event.key !== watcher.prefix && !isBelow(event.key, watcher.prefix)) return
+  else if (event.key !== watcher.prefix && !isKeyUnderPrefix(event.key, watcher.prefix)) return
   else watcher.pending.push({ ...event, key: watcher.prefix })
   watcher.wake()
 }

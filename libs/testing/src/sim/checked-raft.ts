@@ -1,4 +1,4 @@
-/** A `Raft` that checks its own transitions after every input, and reports to the cluster's `Checker`. */
+/** A `Raft` that checks its own transitions after every input, and reports to the cluster's `RaftInvariantChecker`. */
 import {
   type Configuration,
   type MemberId,
@@ -8,12 +8,12 @@ import {
   type RaftStatus,
   type Ready,
 } from '@cluster/raft'
-import { type Checker, hasMajority } from './checker.ts'
+import { hasMajority, type RaftInvariantChecker } from './checker.ts'
 import { LeaderEvidence } from './leader-evidence.ts'
 import { violated } from './violation.ts'
 
 export type RaftObserver = {
-  readonly checker: Checker
+  readonly checker: RaftInvariantChecker
   /** Records a situation that the run has reached. */
   readonly reach: (situation: string) => void
   readonly onElected: (raft: Raft) => void
@@ -24,7 +24,7 @@ type VoteRequest = Extract<Message, { type: 'request-vote' | 'request-pre-vote' 
 
 export class CheckedRaft extends Raft {
   readonly #observer: RaftObserver
-  readonly #checker: Checker
+  readonly #checker: RaftInvariantChecker
   readonly #electionTicks: number
   readonly #hasCheckQuorum: boolean
   /** The status after the previous input. */

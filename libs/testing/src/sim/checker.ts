@@ -28,7 +28,7 @@ type KnownEntry = { readonly entry: Entry; readonly previousTerm: number | undef
 
 const keyOf = (index: number, term: number): number => index * 4096 + term
 
-export class Checker {
+export class RaftInvariantChecker {
   readonly #disks = new Map<string, DurableState>()
   /** For each member, the candidate that got its vote in each term. */
   readonly #votes = new Map<string, Map<number, string>>()

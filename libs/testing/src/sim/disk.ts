@@ -1,6 +1,6 @@
 /** A simulated disk. Flushed writes survive a crash; of unflushed writes, only a prefix may survive. */
 import type { Random } from '@cluster/prelude'
-import type { Entry, HardState, Persist, Snapshot } from '@cluster/raft'
+import type { Entry, HardState, Snapshot, StateToPersist } from '@cluster/raft'
 
 export class Disk {
   snapshot: Snapshot | undefined
@@ -8,7 +8,7 @@ export class Disk {
   /** Contiguous log entries. The first ones may be covered by the snapshot. */
   readonly entries: Entry[] = []
   /** Writes that have not been flushed, in order. */
-  #written: Persist[] = []
+  #written: StateToPersist[] = []
 
   constructor(snapshot: Snapshot | undefined) {
     this.snapshot = snapshot
@@ -28,12 +28,12 @@ export class Disk {
     return entry === undefined ? index <= (this.snapshot?.index ?? 0) : entry.term === term
   }
 
-  write(persist: Persist): void {
+  write(persist: StateToPersist): void {
     this.#written.push(persist)
   }
 
   /** Marks this write and all earlier ones as flushed. */
-  flushed(persist: Persist): void {
+  flushed(persist: StateToPersist): void {
     this.#keep(this.#written.indexOf(persist) + 1)
   }
 
@@ -46,7 +46,7 @@ export class Disk {
     for (const persist of this.#written.splice(0, count)) this.#store(persist)
   }
 
-  #store({ snapshot, entries, hardState }: Persist): void {
+  #store({ snapshot, entries, hardState }: StateToPersist): void {
     if (snapshot !== undefined) {
       this.snapshot = snapshot
       this.entries.length = 0

@@ -2,7 +2,7 @@
 import type { Random } from '@cluster/prelude'
 import type { RaftSettings } from '@cluster/raft'
 
-export type Faults = {
+export type FaultRates = {
   /** The initial number of members. */
   readonly founders: number
   /** Message fault rates, as fractions of all messages. */
@@ -42,7 +42,7 @@ const founderCounts = [1, 2, 3, 3, 3, 3, 4, 5, 5, 5]
 
 const never = Number.POSITIVE_INFINITY
 
-export function drawFaults(random: Random): Faults {
+export function drawRandomFaultRates(random: Random): FaultRates {
   const chance = (part: number): boolean => random.next() < part
   const between = (least: number, most: number): number => least + random.next() * (most - least)
   return {
@@ -77,7 +77,7 @@ export function drawFaults(random: Random): Faults {
 }
 
 /** No faults and no membership changes. */
-export const noFaults = (faults: Faults): Faults => ({
+export const disableFaults = (faults: FaultRates): FaultRates => ({
   ...faults,
   lost: 0,
   repeated: 0,

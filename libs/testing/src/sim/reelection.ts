@@ -1,9 +1,9 @@
 /** Steers a run towards a truncated tail and a second term of the same leader, which random faults rarely produce. */
 import type { Raft } from '@cluster/raft'
-import type { World } from './world.ts'
+import type { SimulationEnvironment } from './world.ts'
 
 export type ReelectionOptions = {
-  readonly world: World
+  readonly world: SimulationEnvironment
   /** The names of all machines in the network. */
   readonly machines: readonly string[]
   /** The machine of the current leader. */

@@ -5,14 +5,14 @@
  */
 import type { Entry, Message, Raft, Ready, Snapshot } from '@cluster/raft'
 import { CheckedRaft } from './checked-raft.ts'
-import type { Checker } from './checker.ts'
+import type { RaftInvariantChecker } from './checker.ts'
 import { Disk } from './disk.ts'
-import type { World } from './world.ts'
+import type { SimulationEnvironment } from './world.ts'
 
 /** The environment that the simulation gives a server. */
 export type ServerEnvironment = {
-  readonly world: World
-  readonly checker: Checker
+  readonly world: SimulationEnvironment
+  readonly checker: RaftInvariantChecker
   readonly send: (message: Message) => void
   readonly elected: (leader: Server) => void
 }

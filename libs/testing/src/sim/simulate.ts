@@ -3,11 +3,11 @@
  * again. The seed determines the whole run.
  */
 import { type Configuration, firstSnapshot, type Message, type Raft } from '@cluster/raft'
-import { Checker } from './checker.ts'
+import { RaftInvariantChecker } from './checker.ts'
 import { provokeReelection } from './reelection.ts'
 import { Server } from './server.ts'
 import { describeViolation, violated } from './violation.ts'
-import { faultPhaseMs, recoveryMs, World } from './world.ts'
+import { faultPhaseMs, recoveryPhaseMs, SimulationEnvironment } from './world.ts'
 
 export type SimOutcome = {
   /** The invariant violation; undefined if there was none. */
@@ -46,8 +46,8 @@ export function simulate(seed: number, options: SimOptions = {}): SimOutcome {
 }
 
 class RaftRun {
-  readonly world: World
-  readonly checker = new Checker()
+  readonly world: SimulationEnvironment
+  readonly checker = new RaftInvariantChecker()
   readonly #isDetailed: boolean
   readonly #servers: ReadonlyMap<string, Server>
   #nextValue = 1
@@ -55,7 +55,7 @@ class RaftRun {
   #completed = 0
 
   constructor(seed: number, { isDetailed = false }: SimOptions) {
-    this.world = new World(seed)
+    this.world = new SimulationEnvironment(seed)
     this.#isDetailed = isDetailed
     const environment = {
       world: this.world,
@@ -223,7 +223,7 @@ class RaftRun {
     let hasWritten = false
     let hasRead = false
     let terms: number | undefined
-    for (let left = recoveryMs; left > 0; left -= 500) {
+    for (let left = recoveryPhaseMs; left > 0; left -= 500) {
       const leader = this.#leader
       const [voter] = this.#votersOf(leader)
       // If removed leaders do not step down by themselves, an operator has to transfer leadership.
@@ -232,7 +232,7 @@ class RaftRun {
       }
       this.#startMembers()
       this.#stopRemoved(leader)
-      if (left <= recoveryMs / 2 && leader !== undefined) terms ??= this.checker.terms
+      if (left <= recoveryPhaseMs / 2 && leader !== undefined) terms ??= this.checker.terms
       if (left > 1_000) {
         leader?.write(this.#nextValue++, () => {
           hasWritten = true

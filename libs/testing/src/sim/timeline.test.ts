@@ -1,9 +1,9 @@
 import { seededRandom } from '@cluster/prelude'
 import { expect, it } from 'vitest'
-import { Timeline } from './timeline.ts'
+import { DiscreteEventScheduler } from './timeline.ts'
 
 it('plans happen in the order of their moments, and those of one moment in the order they were made', () => {
-  const timeline = new Timeline()
+  const timeline = new DiscreteEventScheduler()
   const random = seededRandom(1)
   const happened: string[] = []
   const planned = Array.from({ length: 500 }, (_, number) => {
@@ -17,7 +17,7 @@ it('plans happen in the order of their moments, and those of one moment in the o
 })
 
 it('what is planned behind the end waits', () => {
-  const timeline = new Timeline()
+  const timeline = new DiscreteEventScheduler()
   const happened: number[] = []
   const goOn = (): void => {
     happened.push(timeline.nowMs)

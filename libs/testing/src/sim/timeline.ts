@@ -6,7 +6,7 @@ type Plan = { readonly atMs: number; readonly number: number; readonly run: () =
 const isBefore = (one: Plan, other: Plan): boolean =>
   one.atMs < other.atMs || (one.atMs === other.atMs && one.number < other.number)
 
-export class Timeline {
+export class DiscreteEventScheduler {
   #nowMs = 0
   #planned = 0
   /** A binary heap. */

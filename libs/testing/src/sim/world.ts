@@ -1,26 +1,26 @@
 /** The state that all machines of a simulated cluster share: time, randomness, the network and the transcript. */
 import { type Random, seededRandom } from '@cluster/prelude'
-import { drawFaults, type Faults, noFaults } from './faults.ts'
-import { Timeline } from './timeline.ts'
+import { disableFaults, drawRandomFaultRates, type FaultRates } from './faults.ts'
+import { DiscreteEventScheduler } from './timeline.ts'
 import { violated } from './violation.ts'
 
 /** A run has two phases, in virtual time: faults, then recovery, in which the cluster must work again. */
 export const faultPhaseMs = 20_000
-export const recoveryMs = 10_000
+export const recoveryPhaseMs = 10_000
 
 const recordedMax = 48
 
-export class World {
-  readonly timeline = new Timeline()
+export class SimulationEnvironment {
+  readonly timeline = new DiscreteEventScheduler()
   readonly random: Random
   /** A readable transcript, one line per event. */
   readonly transcript: string[] = []
   /** The situations that the run has reached. Tests use them to verify that a seed still exercises its scenario. */
   readonly reached = new Set<string>()
   /** The rates that the seed has drawn. */
-  readonly drawn: Faults
+  readonly drawn: FaultRates
   /** The rates in force: `drawn`, or none while faults are suspended. */
-  faults: Faults
+  faults: FaultRates
   /** For each recipient, copies of recent messages that `replayTo` delivers again. */
   readonly #recorded = new Map<string, (() => void)[]>()
   /** Directed links that drop every message. */
@@ -28,9 +28,9 @@ export class World {
   #endMs = Number.POSITIVE_INFINITY
 
   /** @param overrides replace some of the drawn rates */
-  constructor(seed: number, overrides: Partial<Faults> = {}) {
+  constructor(seed: number, overrides: Partial<FaultRates> = {}) {
     this.random = seededRandom(seed)
-    this.drawn = { ...drawFaults(this.random), ...overrides }
+    this.drawn = { ...drawRandomFaultRates(this.random), ...overrides }
     this.faults = this.drawn
   }
 
@@ -167,7 +167,7 @@ export class World {
   /** Heals the network, and injects no further faults. */
   suspendFaults(): void {
     this.say('faults are suspended')
-    this.faults = noFaults(this.drawn)
+    this.faults = disableFaults(this.drawn)
     this.#cuts.clear()
     this.#recorded.clear()
   }

@@ -1,13 +1,13 @@
 /** Reads the fencing settings of a unit with `[X-Fleet] AtMostOne=true`. See docs/at-most-one.md. */
 
 import type { UnitOption } from '../syntax/unit-option.ts'
-import { type ContainerRun, containerRuns, runOption } from '../values/container-run.ts'
+import { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
 import { parseTimeSpan } from '../values/scalars.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
-import { optionsOfText } from './read-options.ts'
+import { readOptionsOrEmpty } from './read-options.ts'
 import { hasAtMostOne } from './requirements.ts'
 
-export type AtMostOne = {
+export type AtMostOneSettings = {
   /** How long the unit may take to stop when its machine has lost contact with the cluster, before it is killed. */
   readonly graceMs: number
   /** The unit's containers. They are outside its cgroup, so they must be killed by name. */
@@ -19,35 +19,38 @@ export const defaultGraceMs = 2000
 const graceMsMax = 3_000_000
 
 /** The fencing settings of a unit with `AtMostOne=true`; `undefined` for any other unit. */
-export function readAtMostOne(unitName: string, options: readonly UnitOption[]): AtMostOne | undefined {
+export function readAtMostOne(unitName: string, options: readonly UnitOption[]): AtMostOneSettings | undefined {
   if (!hasAtMostOne(unitName, options)) return undefined
   const service = options.filter(({ section }) => section === 'Service')
-  const timeout = service.findLast(({ name }) => isStopTimeout(name))
+  const timeout = service.findLast(({ name }) => isStopTimeoutKey(name))
   return {
-    graceMs: graceMsOf(timeout?.value ?? '') ?? defaultGraceMs,
+    graceMs: stopTimeoutToGraceMs(timeout?.value ?? '') ?? defaultGraceMs,
     containers: service
       .filter(({ name }) => name.startsWith('ExecStart'))
-      .flatMap(({ value }) => containerRuns(value.replace(/\\\n/g, ' ')))
+      .flatMap(({ value }) => findContainerRunCommands(value.replace(/\\\n/g, ' ')))
       .flatMap((run) => namedContainer(unitName, run) ?? []),
   }
 }
 
 /** Like `readAtMostOne`, from the text of a unit file. */
-export const atMostOneOfText = (unitName: string, text: string): AtMostOne | undefined =>
-  readAtMostOne(unitName, optionsOfText(text))
+export const readAtMostOneFromText = (unitName: string, text: string): AtMostOneSettings | undefined =>
+  readAtMostOne(unitName, readOptionsOrEmpty(text))
 
-export const isStopTimeout = (key: string): boolean => key === 'TimeoutStopSec' || key === 'TimeoutSec'
+export const isStopTimeoutKey = (key: string): boolean => key === 'TimeoutStopSec' || key === 'TimeoutSec'
 
 /** Converts a stop timeout to a grace period; `undefined` if the timeout is infinite. */
-export function graceMsOf(timeout: string): number | undefined {
+export function stopTimeoutToGraceMs(timeout: string): number | undefined {
   const microseconds = parseTimeSpan(timeout)
   if (typeof microseconds !== 'bigint' || microseconds === 0n) return undefined
   return Math.min(Number(microseconds / 1000n), graceMsMax)
 }
 
 /** The client and name of a command's container, if the name can be determined without running it. */
-export function namedContainer(unitName: string, run: ContainerRun): AtMostOne['containers'][number] | undefined {
+export function namedContainer(
+  unitName: string,
+  run: ContainerRunCommand,
+): AtMostOneSettings['containers'][number] | undefined {
   const { client } = run
-  const name = expandFleetSpecifiers(unitName, runOption(run, 'name') ?? '')
+  const name = expandFleetSpecifiers(unitName, containerRunOptionValue(run, 'name') ?? '')
   return /^\w[\w.-]*$/.test(name) && /^[\w./-]+$/.test(client) ? { client, name } : undefined
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { checkFleetUnitName, defaultFleetSuffix, parseFleetName } from './fleet-name.ts'
+import { checkFleetUnitName, parseFleetName, withDefaultServiceSuffix } from './fleet-name.ts'
 
 describe('checkFleetUnitName', () => {
   it.each([
@@ -54,4 +54,4 @@ it.each([
   ['x.target', 'x.target.service'],
   ['x.socket', 'x.socket'],
   ['a.b', 'a.b.service'],
-])('fleetctl takes %s as %s', (typed, name) => expect(defaultFleetSuffix(typed)).toBe(name))
+])('fleetctl takes %s as %s', (typed, name) => expect(withDefaultServiceSuffix(typed)).toBe(name))

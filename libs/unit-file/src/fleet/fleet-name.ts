@@ -82,4 +82,4 @@ export function parseFleetName(fullName: string): FleetNameParts | undefined {
 export const hasFleetUnitType = (name: string): boolean => fleetUnitTypes.some((type) => name.endsWith(`.${type}`))
 
 /** The name as fleetctl completes it: `.service` is appended unless it ends in a type that fleet knows. */
-export const defaultFleetSuffix = (name: string): string => (hasFleetUnitType(name) ? name : `${name}.service`)
+export const withDefaultServiceSuffix = (name: string): string => (hasFleetUnitType(name) ? name : `${name}.service`)

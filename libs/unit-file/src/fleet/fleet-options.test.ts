@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { UnitOption } from '../syntax/unit-option.ts'
-import { checkFleetOptions, fleetItems, readFleetRequirements, unrecognizedFleetKeys } from './fleet-options.ts'
+import { checkFleetOptions, rawXFleetValues, readFleetRequirements, unrecognizedFleetKeys } from './fleet-options.ts'
 
 const xFleet = (...pairs: readonly (readonly [string, string])[]): readonly UnitOption[] =>
   pairs.map(([name, value]) => ({ section: 'X-Fleet', name, value }))
@@ -42,7 +42,7 @@ describe('readFleetRequirements', () => {
   })
 
   it('reads only the section of that exact name', () => {
-    expect(fleetItems([{ section: 'x-fleet', name: 'Global', value: 'true' }]).size).toBe(0)
+    expect(rawXFleetValues([{ section: 'x-fleet', name: 'Global', value: 'true' }]).size).toBe(0)
   })
 
   it('never throws', () => {
@@ -69,7 +69,7 @@ describe('splitting of values', () => {
     ['"a"\t"b"', ['a\tb']],
     ['"a" b', ['"a" b']],
     ['a "b"', ['a "b"']],
-  ])('%j gives %j', (value, items) => expect(fleetItems(xFleet(['Foo', value])).get('Foo')).toEqual(items))
+  ])('%j gives %j', (value, items) => expect(rawXFleetValues(xFleet(['Foo', value])).get('Foo')).toEqual(items))
 })
 
 describe('checkFleetOptions', () => {

@@ -63,7 +63,7 @@ export function readFleetRequirements(unitName: string, options: readonly UnitOp
 
 /** Returns a lookup that concatenates the items of the given keys. */
 function itemsIn(options: readonly UnitOption[]): (keys: readonly string[]) => readonly string[] {
-  const items = fleetItems(options)
+  const items = rawXFleetValues(options)
   return (keys) => keys.flatMap((key) => items.get(key) ?? [])
 }
 
@@ -73,7 +73,7 @@ function itemsIn(options: readonly UnitOption[]): (keys: readonly string[]) => r
  *
  * @see docs/rules/fleet.md §2.5
  */
-export function fleetItems(options: readonly UnitOption[]): ReadonlyMap<string, readonly string[]> {
+export function rawXFleetValues(options: readonly UnitOption[]): ReadonlyMap<string, readonly string[]> {
   const items = new Map<string, string[]>()
   for (const { section, name, value } of options) {
     if (section !== 'X-Fleet') continue
@@ -98,7 +98,7 @@ export function checkFleetOptions(options: readonly UnitOption[]): Result<void, 
 
 /** Keys of section `X-Fleet` that fleet does not know, each once, in file order. Keys are case-sensitive. */
 export function unrecognizedFleetKeys(options: readonly UnitOption[]): readonly string[] {
-  return [...fleetItems(options).keys()].filter((key) => !knownFleetKeys.has(key))
+  return [...rawXFleetValues(options).keys()].filter((key) => !knownFleetKeys.has(key))
 }
 
 /** fleetctl's message for an unknown [X-Fleet] key, without the `Unit NAME: ` prefix. */

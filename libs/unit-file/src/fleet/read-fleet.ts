@@ -8,9 +8,9 @@ import { err, ok, type Result } from '@cluster/prelude'
 import {
   byteStringOfBytes,
   byteStringOfText,
+  decodeByteStringLossy,
   decodeBytes,
   isAscii,
-  replacedTextOfByteString,
   sequenceLength,
   textOfByteString,
 } from '../syntax/byte-text.ts'
@@ -167,7 +167,7 @@ function read(bytes: string, limited: boolean): Result<readonly UnitOption[], Fl
       if (letter === equalsSign) break
       position += letter < 0x80 ? 1 : Math.max(1, sequenceLength(bytes, position))
     }
-    const name = replacedTextOfByteString(trimSpace(bytes, nameStart, position))
+    const name = decodeByteStringLossy(trimSpace(bytes, nameStart, position))
     position += 1
 
     // Read the option's value, line by line.

@@ -7,10 +7,10 @@ import { err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteStringOfText } from '../syntax/byte-text.ts'
 import {
   type AssignmentBlock,
+  type InvalidLineBlock,
   isComment,
-  type JunkBlock,
   longLineBytesMax,
-  type OverlongBlock,
+  type OverlongLineBlock,
   parseUnitFile,
   type UnitFileBlock,
 } from '../syntax/source.ts'
@@ -21,7 +21,7 @@ import { type FleetParseError, fleetParseError, readAsFleet } from './read-fleet
  * The parser to use. `cluster`: ours, which splits and joins lines as systemd does. `fleet`: exactly fleet 1.0's,
  * including its bugs.
  */
-export type UnitRules = 'cluster' | 'fleet'
+export type UnitParserDialect = 'cluster' | 'fleet'
 
 /**
  * The options of a unit file in file order, repeats and empty values kept. Continued values keep their line ends, as
@@ -31,32 +31,32 @@ export type UnitRules = 'cluster' | 'fleet'
  */
 export function readOptions(
   text: string | Uint8Array,
-  rules: UnitRules = 'cluster',
+  rules: UnitParserDialect = 'cluster',
 ): Result<readonly UnitOption[], FleetParseError> {
   if (rules === 'fleet') return readAsFleet(text)
   const options: UnitOption[] = []
   for (const block of parseUnitFile(text).blocks) {
-    if (isRefusedBlock(block)) return err(parseErrorOf(block))
-    const option = optionOf(block)
+    if (isUnparsableBlock(block)) return err(blockToParseError(block))
+    const option = blockToUnitOption(block)
     if (option !== undefined) options.push(option)
   }
   return ok(options)
 }
 
 /** Like `readOptions`, but a text that cannot be parsed has no options. */
-export const optionsOfText = (text: string): readonly UnitOption[] => valueOr(readOptions(text), [])
+export const readOptionsOrEmpty = (text: string): readonly UnitOption[] => valueOr(readOptions(text), [])
 
 /** A part of a unit file that makes the cluster reject the unit. */
-export type RefusedBlock = OverlongBlock | JunkBlock
+export type UnparsableBlock = OverlongLineBlock | InvalidLineBlock
 
 /** Whether this block makes the cluster reject the unit. Text before the first section is not part of the unit. */
-export const isRefusedBlock = (block: UnitFileBlock): block is RefusedBlock =>
+export const isUnparsableBlock = (block: UnitFileBlock): block is UnparsableBlock =>
   block.kind === 'overlong' ||
   (block.kind === 'junk' &&
     (block.reason === 'broken-header' || (block.reason === 'no-equals-sign' && block.section !== undefined)))
 
 /** The option that a block assigns, if any. */
-export function optionOf(block: UnitFileBlock): UnitOption | undefined {
+export function blockToUnitOption(block: UnitFileBlock): UnitOption | undefined {
   if (block.kind === 'assignment') {
     const { section, key } = block
     return section === undefined ? undefined : { section, name: trimmed(key), value: writtenValue(block) }
@@ -93,7 +93,7 @@ function writtenValue({ lines, lastLine, line, value }: AssignmentBlock): string
 }
 
 /** The parse error for a block, with fleet's message, which scripts may depend on. */
-export function parseErrorOf(block: RefusedBlock): FleetParseError {
+export function blockToParseError(block: UnparsableBlock): FleetParseError {
   const { line } = block
   if (block.kind === 'overlong') return fleetParseError('line-too-long', line, String(longLineBytesMax))
   if (block.reason !== 'broken-header') {

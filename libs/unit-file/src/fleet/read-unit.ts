@@ -7,13 +7,19 @@ import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import type { FleetRequirements } from './fleet-options.ts'
 import type { FleetParseError } from './read-fleet.ts'
-import { isRefusedBlock, optionOf, parseErrorOf, readOptions, type UnitRules } from './read-options.ts'
+import {
+  blockToParseError,
+  blockToUnitOption,
+  isUnparsableBlock,
+  readOptions,
+  type UnitParserDialect,
+} from './read-options.ts'
 import { checkRequirements, type RequirementsFinding, readRequirements } from './requirements.ts'
-import { type TextProblem, textProblems } from './text-problems.ts'
+import { findSyntaxProblems, type SyntaxProblem } from './text-problems.ts'
 import { hashOptions } from './unit-hash.ts'
 
 /** A parsed unit: its options, hash and scheduling requirements. */
-export type ReadUnit = {
+export type ParsedFleetUnit = {
   readonly options: readonly UnitOption[]
   /** The result of `hashOptions`. */
   readonly hash: string
@@ -29,13 +35,13 @@ export type ReadUnit = {
 export function readUnit(
   name: string,
   text: string | Uint8Array,
-  rules: UnitRules = 'cluster',
-): Result<ReadUnit, FleetParseError> {
+  rules: UnitParserDialect = 'cluster',
+): Result<ParsedFleetUnit, FleetParseError> {
   const options = readOptions(text, rules)
   return options.ok ? ok(unitOf(name, options.value, rules)) : options
 }
 
-const unitOf = (name: string, options: readonly UnitOption[], rules?: UnitRules): ReadUnit => ({
+const unitOf = (name: string, options: readonly UnitOption[], rules?: UnitParserDialect): ParsedFleetUnit => ({
   options,
   hash: hashOptions(options),
   requirements: readRequirements(name, options, rules),
@@ -49,7 +55,7 @@ export type UnitFileText = { readonly path: string; readonly text: string | Uint
 
 /** An error that makes the cluster reject a unit, or a warning that it will not be read as it appears. */
 export type UnitProblem = {
-  readonly kind: TextProblem['kind'] | RequirementsFinding['kind'] | 'bad-name' | 'too-large'
+  readonly kind: SyntaxProblem['kind'] | RequirementsFinding['kind'] | 'bad-name' | 'too-large'
   /** `error`: the unit is refused. */
   readonly severity: 'error' | 'warning'
   /** The file and 1-based line. Absent if the problem concerns the name or the whole unit. */
@@ -61,7 +67,7 @@ export type UnitProblem = {
 }
 
 /** A unit that passed validation, with its warnings. */
-export type CheckedUnit = ReadUnit & { readonly warnings: readonly UnitProblem[] }
+export type CheckedUnit = ParsedFleetUnit & { readonly warnings: readonly UnitProblem[] }
 
 /**
  * Validates a unit. `fleetctl submit` runs this before sending, fleetd runs it for every API client, and lint reports
@@ -77,19 +83,20 @@ export function checkUnit(name: string, files: readonly UnitFileText[]): Result<
   const places = new Map<UnitOption, { readonly path: string; readonly line: number }>()
   for (const [index, { path, text }] of files.entries()) {
     const file = parseUnitFile(text)
-    for (const { block, line, ...problem } of textProblems(file)) {
+    for (const { block, line, ...problem } of findSyntaxProblems(file)) {
       // A drop-in without settings is harmless.
       if (problem.kind === 'no-unit' && index > 0) continue
-      const fleetMessage = block !== undefined && isRefusedBlock(block) ? parseErrorOf(block).message : undefined
+      const fleetMessage =
+        block !== undefined && isUnparsableBlock(block) ? blockToParseError(block).message : undefined
       problems.push({ ...problem, place: { path, line }, fleetMessage })
     }
     for (const block of file.blocks) {
-      const option = optionOf(block)
+      const option = blockToUnitOption(block)
       if (option !== undefined) places.set(option, { path, line: block.line })
     }
   }
   const options = [...places.keys()]
-  problems.push(...sizeProblems(name, renderOptions(options)))
+  problems.push(...checkUnitSize(name, renderOptions(options)))
   for (const { option, ...finding } of checkRequirements(name, options)) {
     const fleetMessage = finding.kind === 'refused-combination' ? finding.message : undefined
     problems.push({ ...finding, place: places.get(option), fleetMessage })
@@ -120,11 +127,11 @@ export function checkUnitName(name: string): Result<string, UnitProblem> {
 }
 
 /** Formats a problem as one line. fleet's message is used if there is one, because scripts match on it. */
-export const problemText = ({ fleetMessage, message, remedy }: UnitProblem): string =>
+export const renderUnitProblem = ({ fleetMessage, message, remedy }: UnitProblem): string =>
   fleetMessage ?? `${message}: ${remedy}`
 
 /** Reports a unit that exceeds the size limit. @param rendered the unit's rendered options */
-export function sizeProblems(name: string, rendered: string): readonly UnitProblem[] {
+export function checkUnitSize(name: string, rendered: string): readonly UnitProblem[] {
   const sizeBytes = byteLength(rendered)
   if (sizeBytes <= unitBytesMax) return []
   const message = `unit ${name} has ${sizeBytes} bytes, at most ${unitBytesMax} are stored`

@@ -6,7 +6,7 @@
 import { valueOr } from '@cluster/prelude'
 import { parseUnitFile } from '../syntax/source.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
-import { quotedRawWords, splitWords } from '../syntax/words.ts'
+import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
 import { checkFleetUnitName, parseFleetName } from './fleet-name.ts'
 import {
   buildRequirements,
@@ -19,7 +19,7 @@ import {
   unrecognizedFleetKeys,
 } from './fleet-options.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
-import type { UnitRules } from './read-options.ts'
+import type { UnitParserDialect } from './read-options.ts'
 
 /** An error or warning about a unit's [X-Fleet] requirements. */
 export type RequirementsFinding = {
@@ -47,7 +47,7 @@ export type RequirementsFinding = {
 export const readRequirements = (
   unitName: string,
   options: readonly UnitOption[],
-  rules: UnitRules = 'cluster',
+  rules: UnitParserDialect = 'cluster',
 ): FleetRequirements =>
   rules === 'fleet' ? readFleetRequirements(unitName, options) : requirementsIn(valuesIn(unitName, options).values)
 
@@ -109,7 +109,7 @@ const listKeys: ReadonlySet<string> = new Set([
 function wordsOf({ name, value: written }: UnitOption): readonly string[] | undefined {
   const value = joined(written)
   if (!listKeys.has(name) && !/["']/.test(value)) return [value]
-  return valueOr(splitWords(value, quotedRawWords), undefined)
+  return valueOr(splitWords(value, quotedKeepEscapesSyntax), undefined)
 }
 
 /** Joins continuation lines as systemd does, dropping the comments between them. */

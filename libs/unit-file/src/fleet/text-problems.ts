@@ -9,16 +9,16 @@ import { knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
   type HeaderBlock,
+  type InvalidLineBlock,
   isComment,
-  type JunkBlock,
   type UnitFile,
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import { knownFleetKeys } from './fleet-options.ts'
-import { isRefusedBlock, optionOf, type RefusedBlock } from './read-options.ts'
+import { blockToUnitOption, isUnparsableBlock, type UnparsableBlock } from './read-options.ts'
 
 /** A syntax problem and the part of the file that it concerns. */
-export type TextProblem = {
+export type SyntaxProblem = {
   readonly kind:
     | 'no-text'
     | 'overlong-line'
@@ -42,23 +42,23 @@ export type TextProblem = {
 }
 
 /** All syntax problems of a file, in file order. */
-export function textProblems(file: UnitFile): readonly TextProblem[] {
+export function findSyntaxProblems(file: UnitFile): readonly SyntaxProblem[] {
   const problems = file.blocks.flatMap(problemsOf)
-  const isLacking = !file.blocks.some((block) => isRefusedBlock(block) || optionOf(block) !== undefined)
+  const isLacking = !file.blocks.some((block) => isUnparsableBlock(block) || blockToUnitOption(block) !== undefined)
   return isLacking ? [lackOfUnit(file), ...problems] : problems
 }
 
-function problemsOf(block: UnitFileBlock): readonly TextProblem[] {
+function problemsOf(block: UnitFileBlock): readonly SyntaxProblem[] {
   return [
     ...unreadableLine(block),
-    ...(isRefusedBlock(block) ? [refusal(block)] : ignoredLine(block)),
+    ...(isUnparsableBlock(block) ? [refusal(block)] : ignoredLine(block)),
     ...(block.kind === 'header' ? misspeltSection(block) : []),
     ...(block.kind === 'assignment' ? misplacedRequirement(block) : []),
     ...(block.kind === 'assignment' || block.kind === 'junk' ? swallowedLines(block) : []),
   ]
 }
 
-function ignoredLine(block: UnitFileBlock): readonly TextProblem[] {
+function ignoredLine(block: UnitFileBlock): readonly SyntaxProblem[] {
   if (block.kind !== 'assignment' && block.kind !== 'junk') return []
   const problem = { severity: 'warning', block, line: block.line } as const
   const text = `“${truncateForMessage(block.text)}”`
@@ -75,7 +75,7 @@ function ignoredLine(block: UnitFileBlock): readonly TextProblem[] {
 /** Truncates a text to 60 characters for use in a message. */
 export const truncateForMessage = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
 
-function lackOfUnit({ blocks }: UnitFile): TextProblem {
+function lackOfUnit({ blocks }: UnitFile): SyntaxProblem {
   const stray = blocks.find(({ kind }) => kind === 'assignment' || kind === 'junk')
   const [message, remedy] =
     blocks.length === 0
@@ -86,8 +86,8 @@ function lackOfUnit({ blocks }: UnitFile): TextProblem {
   return { kind: 'no-unit', severity: 'error', line: stray?.line ?? 1, message, remedy }
 }
 
-function unreadableLine(block: UnitFileBlock): readonly TextProblem[] {
-  const problemAt = (index: number, fault: string, remedy: string): readonly TextProblem[] => {
+function unreadableLine(block: UnitFileBlock): readonly SyntaxProblem[] {
+  const problemAt = (index: number, fault: string, remedy: string): readonly SyntaxProblem[] => {
     const line = block.line + index
     return [{ kind: 'no-text', severity: 'error', block, line, message: `line ${line} ${fault}`, remedy }]
   }
@@ -100,7 +100,7 @@ function unreadableLine(block: UnitFileBlock): readonly TextProblem[] {
   return bad === -1 ? [] : problemAt(bad, 'is not text in UTF-8', 'save the file as UTF-8')
 }
 
-function refusal(block: RefusedBlock): TextProblem {
+function refusal(block: UnparsableBlock): SyntaxProblem {
   const problem = { severity: 'error', block, line: block.line } as const
   if (block.kind === 'overlong') {
     const remedy = 'wrap it with “\\” at line ends, or keep the data in a file of its own'
@@ -126,14 +126,14 @@ const isMeantAsXFleet = (name: string): boolean =>
   (/^x?fleet$/i.test(name.replaceAll(/[^a-z]/gi, '')) ||
     editDistance(name.toLowerCase(), 'x-fleet', { swap: 1, atMost: 1 }) <= 1)
 
-function misspeltSection(block: HeaderBlock): readonly TextProblem[] {
+function misspeltSection(block: HeaderBlock): readonly SyntaxProblem[] {
   if (!isMeantAsXFleet(block.name)) return []
   const message = `section [${block.name}] is not [X-Fleet]: nothing in it has an effect`
   const remedy = 'write [X-Fleet]'
   return [{ kind: 'misspelt-section', severity: 'warning', block, line: block.line, message, remedy }]
 }
 
-function misplacedRequirement(block: AssignmentBlock): readonly TextProblem[] {
+function misplacedRequirement(block: AssignmentBlock): readonly SyntaxProblem[] {
   const { section, key, line } = block
   if (section === undefined || section === 'X-Fleet' || !knownFleetKeys.has(key)) return []
   if (key === 'Conflicts' || isMeantAsXFleet(section)) return []
@@ -142,10 +142,10 @@ function misplacedRequirement(block: AssignmentBlock): readonly TextProblem[] {
 }
 
 /** Reports lines that a trailing backslash on the previous line accidentally joins to a value. */
-function swallowedLines(block: AssignmentBlock | JunkBlock): readonly TextProblem[] {
+function swallowedLines(block: AssignmentBlock | InvalidLineBlock): readonly SyntaxProblem[] {
   /** The last non-comment line above, whose backslash continues into this one. */
   let open = block.line
-  return block.lines.flatMap(({ text }, index): readonly TextProblem[] => {
+  return block.lines.flatMap(({ text }, index): readonly SyntaxProblem[] => {
     if (index === 0) return []
     const above = open
     if (!isComment(text)) open = block.line + index

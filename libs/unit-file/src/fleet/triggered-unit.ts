@@ -15,7 +15,7 @@ const triggerKeys: Readonly<Record<string, readonly [section: string, key: strin
 }
 
 /** The unit that this one activates; `undefined` for other unit types and for a socket with `Accept=yes`. */
-export function triggeredBy(name: string, options: readonly UnitOption[]): string | undefined {
+export function triggeredUnitName(name: string, options: readonly UnitOption[]): string | undefined {
   const ownType = name.slice(name.lastIndexOf('.') + 1)
   const [section, key, type] = triggerKeys[ownType] ?? []
   if (section === undefined) return undefined

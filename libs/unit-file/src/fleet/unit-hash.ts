@@ -8,10 +8,11 @@ import { encodeText } from '../syntax/byte-text.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 
 /** The hash in 40 lower-case hex digits. */
-export const hashOptions = (options: readonly UnitOption[]): string => hashStored(encodeText(renderOptions(options)))
+export const hashOptions = (options: readonly UnitOption[]): string =>
+  hashRenderedUnit(encodeText(renderOptions(options)))
 
 /** The hash of a unit as it is stored: a text that `renderOptions` has written. */
-export const hashStored = (text: Uint8Array): string => bytesToHex(sha1(text))
+export const hashRenderedUnit = (text: Uint8Array): string => bytesToHex(sha1(text))
 
 /** The form that fleet prints: the first 7 digits. */
 export const shortHash = (hash: string): string => hash.slice(0, 7)

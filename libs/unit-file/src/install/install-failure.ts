@@ -26,7 +26,7 @@ export type InstallFailure = keyof typeof texts
 export const errnoText = (failure: InstallFailure): string => texts[failure][0]
 
 /** The manager's message about a unit name or path. */
-export function failureText(failure: InstallFailure, subject: string): string {
+export function installFailureMessage(failure: InstallFailure, subject: string): string {
   const [errno, message = `File %s: ${errno}`] = texts[failure]
   return message.replace('%s', () => simplifyPath(subject))
 }

@@ -8,19 +8,19 @@ import { baseName, parentPath } from '../names/path-text.ts'
 import { expandInstallSpecifiers, type SpecifierContext } from '../names/specifiers.ts'
 import {
   instantiate,
+  instantiateLike,
   isLoadableName,
   isUnitName,
   parseUnitName,
   templateOf,
   unitNameBytesMax,
   unitNameParts,
-  withInstanceOf,
 } from '../names/unit-name.ts'
 import { byteLength } from '../syntax/byte-text.ts'
-import { plainWords, quotedRawWords, wordsUntilError } from '../syntax/words.ts'
-import { listByFileName } from '../systemd/drop-ins.ts'
-import { aliasableTypes, linkTarget } from '../systemd/find-unit.ts'
-import { type ParseAbort, readSections } from '../systemd/read-systemd.ts'
+import { quotedKeepEscapesSyntax, unquotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
+import { listFilesSortedByName } from '../systemd/drop-ins.ts'
+import { aliasableTypes, classifyUnitSymlink } from '../systemd/find-unit.ts'
+import { type ParseAbortErrno, readSections } from '../systemd/read-systemd.ts'
 import type { UnitSearchPath } from '../systemd/unit-search-path.ts'
 import { isMask, type UnitTree } from '../systemd/unit-tree.ts'
 import type { InstallFailure } from './install-failure.ts'
@@ -57,7 +57,7 @@ type Outcome = Result<void, InstallFailure>
 const done: Outcome = ok(undefined)
 
 /** Whether symlinks in the configuration directories are followed too. With `vendor-only` they end the search. */
-export type LinkPolicy = 'all' | 'vendor-only'
+export type SymlinkFollowPolicy = 'all' | 'vendor-only'
 
 const linkHopsMax = 64
 
@@ -94,7 +94,7 @@ const newInfo = (name: string, isAuxiliary: boolean): InstallInfo => ({
 export function resolveNamedUnit(
   context: InstallContext,
   nameOrPath: string,
-  policy: LinkPolicy,
+  policy: SymlinkFollowPolicy,
 ): Result<InstallInfo, InstallFailure> {
   const info = addInfo(context, nameOrPath, 'named')
   return info.ok ? resolveInstallInfo(context, info.value, policy) : info
@@ -104,7 +104,7 @@ export function resolveNamedUnit(
 export function resolveInstallInfo(
   context: InstallContext,
   start: InstallInfo,
-  policy: LinkPolicy,
+  policy: SymlinkFollowPolicy,
 ): Result<InstallInfo, InstallFailure> {
   const { configDirectory, runtimeDirectory } = context.searchPath
   const found = search(context, start)
@@ -117,7 +117,7 @@ export function resolveInstallInfo(
       return err('alias-or-link')
     }
     const target = info.linkedTo ?? ''
-    const name = withInstanceOf(baseName(target), info.name)
+    const name = instantiateLike(baseName(target), info.name)
     // A file linked from outside the search path keeps the link's name, as does an instance linked to its own template.
     if (info.mode === 'linked' || name === info.name) {
       info.path = target
@@ -143,7 +143,7 @@ function search(context: InstallContext, info: InstallInfo): Outcome {
   // Only the drop-ins of the unit's own name and its template count here.
   const { directories } = context.searchPath
   const folders = ownAndTemplate(info.name).flatMap((owner) => directories.map((folder) => `${folder}/${owner}.d`))
-  for (const path of listByFileName(context.tree, folders, '.conf')) {
+  for (const path of listFilesSortedByName(context.tree, folders, '.conf')) {
     const read = readDropIn(context, info, path)
     if (!read.ok) return read
   }
@@ -165,7 +165,7 @@ function findPlace(context: InstallContext, info: InstallInfo): Outcome {
 const ownAndTemplate = (name: string): readonly string[] => [...new Set([name, templateOf(name) ?? name])]
 
 /** Whether `enable` would find a unit of this name, a masked one included. */
-export const isInstalled = ({ tree, searchPath: { directories } }: InstallContext, name: string): boolean =>
+export const hasUnitFile = ({ tree, searchPath: { directories } }: InstallContext, name: string): boolean =>
   ownAndTemplate(name).some((candidate) => directories.some((directory) => tree.look(`${directory}/${candidate}`)))
 
 /** A separate context in which units are located but not read. */
@@ -195,7 +195,7 @@ function classify({ tree, searchPath, remarks }: InstallContext, info: InstallIn
     info.mode = isMask(node) ? 'masked' : 'regular'
     return done
   }
-  const target = linkTarget(tree, searchPath.directories, parentPath(path), baseName(path), node.target)
+  const target = classifyUnitSymlink(tree, searchPath.directories, parentPath(path), baseName(path), node.target)
   if (target.kind === 'refused') {
     if (target.message !== undefined) remarks.push(target.message)
     return err(refusals[target.reason])
@@ -223,7 +223,7 @@ function readDropIn(context: InstallContext, info: InstallInfo, path: string): O
   return isMask(node) ? done : readInstall(context, info, path)
 }
 
-const stops: Readonly<Record<ParseAbort, InstallFailure>> = {
+const stops: Readonly<Record<ParseAbortErrno, InstallFailure>> = {
   'Invalid argument': 'invalid',
   'Bad message': 'broken-header',
   'No buffer space available': 'too-long-line',
@@ -244,7 +244,7 @@ function readInstall(context: InstallContext, info: InstallInfo, path: string): 
 
 function assign(context: InstallContext, info: InstallInfo, key: string, value: string): Outcome {
   const added = (list: readonly string[]): string[] =>
-    value === '' ? [] : [...list, ...wordsUntilError(value, quotedRawWords).words]
+    value === '' ? [] : [...list, ...wordsUntilError(value, quotedKeepEscapesSyntax).words]
   if (key === 'WantedBy') info.wantedBy = added(info.wantedBy)
   else if (key === 'RequiredBy') info.requiredBy = added(info.requiredBy)
   else if (key === 'Alias') {
@@ -255,7 +255,7 @@ function assign(context: InstallContext, info: InstallInfo, key: string, value: 
 }
 
 function assignAlso(context: InstallContext, info: InstallInfo, value: string): Outcome {
-  const { words, error } = wordsUntilError(value, plainWords)
+  const { words, error } = wordsUntilError(value, unquotedWordSyntax)
   for (const word of words) {
     const name = expandInstallWord(context, info, word)
     if (!name.ok) return name

@@ -5,30 +5,30 @@
 
 import { type Err, err, ok, type Result } from '@cluster/prelude'
 import { escapeBusLabel } from '../names/escape.ts'
-import { baseName, isPathLength, parentPath, simplifyPath } from '../names/path-text.ts'
-import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
+import { baseName, isPathLengthValid, parentPath, simplifyPath } from '../names/path-text.ts'
+import { placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
 import {
+  instantiateLike,
   isLoadableName,
   mangleUnitName,
   mangleWarnings,
   parseUnitName,
   templateOf,
   unitNameParts,
-  withInstanceOf,
 } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
-import { isCompatibleLink, isIgnoredFile } from '../systemd/drop-ins.ts'
-import { aliasRefusal } from '../systemd/find-unit.ts'
+import { isIgnoredFile, isValidDependencySymlink } from '../systemd/drop-ins.ts'
+import { validateAlias } from '../systemd/find-unit.ts'
 import { loadUnit } from '../systemd/load-unit.ts'
 import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-path.ts'
 import type { UnitTree } from '../systemd/unit-tree.ts'
-import { errnoText, failureText, type InstallFailure } from './install-failure.ts'
+import { errnoText, type InstallFailure, installFailureMessage } from './install-failure.ts'
 import {
   expandInstallWord,
+  hasUnitFile,
   type InstallContext,
   type InstallInfo,
-  isInstalled,
   locateUnit,
   lookupOnlyContext,
   nameForSpecifiers,
@@ -38,7 +38,7 @@ import {
 
 /** Options for enabling, linking and masking. */
 export type InstallOptions = {
-  /** The values of specifiers in `[Install]`. Default: `anyMachine`. */
+  /** The values of specifiers in `[Install]`. Default: `placeholderSpecifierContext`. */
   readonly specifiers?: SpecifierContext | undefined
   /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
@@ -77,7 +77,7 @@ export type UnitFileState =
   | 'not-found'
 
 /** The exit status and output of `systemctl is-enabled`. */
-export type EnabledOutcome = {
+export type IsEnabledResult = {
   /** 0 as soon as one of the units is enabled in some way, static and indirect included. */
   readonly exit: 0 | 1
   /** One state per name, in order. The list ends at the first name without a unit file. */
@@ -141,7 +141,7 @@ export function linkUnits(tree: UnitTree, paths: readonly string[], options: Ins
   }
   for (const path of typed.value) {
     const failure = linkFailure(run, path)
-    if (failure !== undefined) return refused(run, `Failed to link unit: ${failureText(failure, path)}`)
+    if (failure !== undefined) return refused(run, `Failed to link unit: ${installFailureMessage(failure, path)}`)
   }
   for (const path of new Set(typed.value)) {
     if (!isInDirectories(run, path)) link(run, `${run.directory}/${baseName(path)}`, path, 'kept')
@@ -191,7 +191,11 @@ function isKnownUnit(run: Run, name: string): boolean {
 }
 
 /** `systemctl is-enabled NAME…`. */
-export function unitFileStates(tree: UnitTree, names: readonly string[], options: InstallOptions = {}): EnabledOutcome {
+export function unitFileStates(
+  tree: UnitTree,
+  names: readonly string[],
+  options: InstallOptions = {},
+): IsEnabledResult {
   const remarks = createRun(tree, options)
   const typed = readNames(remarks, names, 'to check')
   if (!typed.ok) return { exit: 1, states: [], messages: [...remarks.messages, typed.error] }
@@ -230,7 +234,7 @@ type Run = InstallContext & {
 }
 
 function createRun(tree: UnitTree, options: InstallOptions): Run {
-  const { specifiers = anyMachine, searchPath = systemSearchPath, lifetime = 'permanent' } = options
+  const { specifiers = placeholderSpecifierContext, searchPath = systemSearchPath, lifetime = 'permanent' } = options
   return {
     tree,
     machine: specifiers,
@@ -299,7 +303,7 @@ function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
 
 /** Records a failure. */
 const note = (run: Run, failure: InstallFailure, subject: string): Err<'failed'> =>
-  fail(run, failureText(failure, subject))
+  fail(run, installFailureMessage(failure, subject))
 
 function fail(run: Run, message: string): Err<'failed'> {
   run.failures.push(message)
@@ -309,12 +313,12 @@ function fail(run: Run, message: string): Err<'failed'> {
 /** Registers a requested unit. Returns an error message if it cannot be enabled at all. */
 function discover(run: Run, nameOrPath: string): string | undefined {
   const found = resolveNamedUnit(run, nameOrPath, 'all')
-  if (!found.ok) return failureText(found.error, nameOrPath)
+  if (!found.ok) return installFailureMessage(found.error, nameOrPath)
   const { mode, path = '' } = found.value
-  if (mode === 'masked') return failureText('masked', path)
+  if (mode === 'masked') return installFailureMessage('masked', path)
   const { generatorDirectories, transientDirectory } = run.searchPath
   const isMade = [...generatorDirectories, transientDirectory].includes(parentPath(path))
-  return isMade ? failureText('generated', path) : undefined
+  return isMade ? installFailureMessage('generated', path) : undefined
 }
 
 const isInDirectories = ({ searchPath: { directories } }: Run, path: string): boolean =>
@@ -369,7 +373,7 @@ function applyDependencies(run: Run, info: InstallInfo, suffix: 'wants' | 'requi
     else if (kind === 'plain' && templateOf(name) === name) note(run, 'no-template', wanting.value)
     else {
       link(run, `${run.directory}/${wanting.value}.${suffix}/${name}`, info.path ?? '', 'replaced')
-      if (!isInstalled(run, wanting.value)) run.absentUnits.add(wanting.value)
+      if (!hasUnitFile(run, wanting.value)) run.absentUnits.add(wanting.value)
     }
   }
   return run.failures.length > failuresBefore ? err('failed') : ok(1)
@@ -383,18 +387,18 @@ function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<str
     // A legacy form of WantedBy=: an alias inside another unit's `.wants/` directory.
     const wanting = parseUnitName(/^(.+)\.(?:wants|requires)\/*$/.exec(alias.slice(0, slash))?.[1] ?? '')
     if (!wanting.ok) return note(run, 'bad-reference', alias)
-    const fits = isCompatibleLink(alias.slice(slash + 1), name, wanting.value.kind === 'template')
+    const fits = isValidDependencySymlink(alias.slice(slash + 1), name, wanting.value.kind === 'template')
     return fits ? ok(alias) : cannot(alias)
   }
-  const filled = withInstanceOf(alias, name)
-  const refusal = aliasRefusal(filled, name)
+  const filled = instantiateLike(alias, name)
+  const refusal = validateAlias(filled, name)
   if (refusal?.kind === 'circle') return ok(undefined)
   return refusal === undefined ? ok(filled) : cannot(filled)
 }
 
 /** Records a symlink to create unless it exists. Fails if another file is in the way. */
 function link(run: Run, path: string, to: string, existing: 'kept' | 'replaced'): Result<void, 'failed'> {
-  if (!isPathLength(path)) return note(run, 'too-long', path)
+  if (!isPathLengthValid(path)) return note(run, 'too-long', path)
   const node = run.tree.look(path)
   const target = run.links.get(path) ?? (node?.kind === 'link' ? node.target : undefined)
   if (target === undefined && node !== undefined) return note(run, 'exists', path)

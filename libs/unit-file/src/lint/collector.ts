@@ -4,7 +4,7 @@ import type { LintSeverity } from './catalogue.ts'
 import type { LintFinding } from './finding.ts'
 
 /** The findings of a file that were left out of a report. */
-export type LintOmission = {
+export type OmittedFindings = {
   /** The path as it was given. */
   readonly path: string
   /** The number of findings beyond the limit, by severity. All zero for a file that was skipped. */
@@ -32,7 +32,7 @@ const foundMax = 50_000
 const columnsMax = 2 ** 26
 
 /** @param findingsMax how many findings to keep per file: the most severe, then the earliest */
-export function createCollector(findingsMax: number) {
+export function createFindingCollector(findingsMax: number) {
   const files = new Map<string, Collected>()
   const of = (path: string): Collected =>
     getOrCreate(files, path, () => ({ kept: [], counts: { error: 0, warning: 0, info: 0 }, found: 0, seen: new Map() }))
@@ -68,7 +68,7 @@ export function createCollector(findingsMax: number) {
       return [...files.values()].flatMap(({ kept }) => kept)
     },
     /** The files of which findings were left out, in order of their first finding. */
-    omissions(): readonly LintOmission[] {
+    omissions(): readonly OmittedFindings[] {
       for (const file of files.values()) prune(file)
       return [...files].flatMap(([path, { counts, why }]) => {
         const isWhole = counts.error + counts.warning + counts.info === 0 && why === undefined
@@ -79,8 +79,8 @@ export function createCollector(findingsMax: number) {
 }
 
 /** Orders the findings of one file by where they start. */
-export const byPosition = (one: Pick<LintFinding, 'range'>, other: Pick<LintFinding, 'range'>): number =>
+export const compareByPosition = (one: Pick<LintFinding, 'range'>, other: Pick<LintFinding, 'range'>): number =>
   one.range.start.line - other.range.start.line || one.range.start.column - other.range.start.column
 
 const bySeverity = (one: LintFinding, other: LintFinding): number =>
-  severityRank[one.severity] - severityRank[other.severity] || byPosition(one, other)
+  severityRank[one.severity] - severityRank[other.severity] || compareByPosition(one, other)

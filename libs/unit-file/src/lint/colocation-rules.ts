@@ -8,12 +8,12 @@ import { hasFleetUnitType } from '../fleet/fleet-name.ts'
 import type { FleetRequirements } from '../fleet/fleet-options.ts'
 import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName, templateOf } from '../names/unit-name.ts'
-import { triggerOf } from './dependency-rules.ts'
-import type { LintFix, RuleFinding, SetFinding } from './finding.ts'
+import { findTriggeredUnit } from './dependency-rules.ts'
+import type { CrossUnitFinding, LintFix, RuleFinding } from './finding.ts'
 import { fleetOptionsOf } from './fleet-rules.ts'
-import { type DependencyName, dependenciesOf, type LintedUnit, lastHeader, sectionRange } from './linted-unit.ts'
-import { addLineFix, atValue, fix, insertBelow } from './ranges.ts'
-import type { LintedSet, LintRules } from './rule.ts'
+import { type DependencyName, dependenciesOf, type LintedUnit, lastSectionHeader, sectionRange } from './linted-unit.ts'
+import { addLineFix, createFix, insertBelow, valueLocation } from './ranges.ts'
+import type { LintedUnitSet, LintRules } from './rule.ts'
 
 /** A dependency that must be on the same machine. */
 type Need = Omit<DependencyName, 'assignment'> & {
@@ -39,15 +39,15 @@ function needsOf(unit: LintedUnit): readonly Need[] {
       return { ...name, by: `${key}=${name.written}`, loss, isMade: key.startsWith('On') }
     }),
   )
-  const trigger = triggerOf(unit)
+  const trigger = findTriggeredUnit(unit)
   if (trigger === undefined || unit.main === undefined) return needs
   const { written, loaded, given, isForEach } = trigger
-  const at = given === undefined ? { path: unit.main.path, range: sectionRange(unit.main, '') } : atValue(given)
+  const at = given === undefined ? { path: unit.main.path, range: sectionRange(unit.main, '') } : valueLocation(given)
   const loss = isForEach ? `connections to ${unit.name} find nobody` : `${unit.name} does not start`
   return [...needs, { written, loaded, at, by: `${unit.name} starts ${written}`, loss, isMade: isForEach }]
 }
 
-function* separated({ units }: LintedSet): Iterable<SetFinding> {
+function* separated({ units }: LintedUnitSet): Iterable<CrossUnitFinding> {
   const own = units.filter(({ main, loadedName }) => main?.isInstalled === false && loadedName !== undefined)
   const byName = new Map(own.flatMap((unit) => [unit.name, unit.loadedName ?? unit.name].map((name) => [name, unit])))
   const unitOf = (name: string): LintedUnit | undefined => byName.get(name) ?? byName.get(templateOf(name) ?? '')
@@ -126,10 +126,10 @@ function peerFix(unit: LintedUnit, written: string): LintFix | undefined {
   )
   const last = main?.source.blocks.at(-1)
   if (main === undefined || last === undefined || isRefused || /%[^nNpi]/.test(written)) return undefined
-  const header = lastHeader(main, 'X-Fleet')
+  const header = lastSectionHeader(main, 'X-Fleet')
   const line = `MachineOf=${written}`
   if (header !== undefined) return addLineFix(header, line)
-  return fix(`add ${line}`, insertBelow(last, `${last.kind === 'blank' ? '' : '\n'}[X-Fleet]\n${line}`))
+  return createFix(`add ${line}`, insertBelow(last, `${last.kind === 'blank' ? '' : '\n'}[X-Fleet]\n${line}`))
 }
 
 /** A union-find structure of the units that are always on the same machine. */

@@ -3,35 +3,43 @@
 import { valueOr } from '@cluster/prelude'
 import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'
-import { escapedWords, splitWords } from '../syntax/words.ts'
-import { typeSectionOf } from '../systemd/read-systemd.ts'
-import { countRunOptions, isContainerClient } from '../values/container-run.ts'
+import { cEscapedWordSyntax, splitWords } from '../syntax/words.ts'
+import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
+import { countArgsBeforeImage, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
 import { uncapitalize } from '../values/unit-message.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
-  assignmentsOf,
-  commandsOf,
   dependencyNames,
-  isEnabled,
+  effectiveAssignments,
+  effectiveValue,
+  execAssignments,
+  isSettingTrue,
   type LintedAssignment,
   type LintedFile,
   type LintedUnit,
   serviceTypeOf,
-  settingOf,
 } from './linted-unit.ts'
-import { addLineFix, fix, removeBlock, replaceRange, replaceValue, valueRange, writeFix } from './ranges.ts'
+import {
+  addLineFix,
+  createFix,
+  createReplacementFix,
+  removeBlock,
+  replaceRange,
+  replaceValue,
+  valueRange,
+} from './ranges.ts'
 import type { LintRules } from './rule.ts'
 import { findSpecifiers, knownSpecifiers } from './specifiers.ts'
 import { type CommandTokens, tokenizeExec, type WordToken, wordRange } from './tokens.ts'
 
 /** Each command of a file, with the assignment that it is part of. */
 const eachCommand = (file: LintedFile) =>
-  commandsOf(file).flatMap(({ block, key }) => tokenizeExec(block).map((command) => ({ block, key, command })))
+  execAssignments(file).flatMap(({ block, key }) => tokenizeExec(block).map((command) => ({ block, key, command })))
 
 /** Reports systemd's own messages about command lines. */
 function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
-  for (const { block, key, value } of commandsOf(file)) {
+  for (const { block, key, value } of execAssignments(file)) {
     const first = tokenizeExec(block)[0]
     const { findings } = parseExecLine(value, unit.expand)
     // systemd reports once per word, but each escape gets its own finding and position.
@@ -87,7 +95,7 @@ function* unknownEscapes(block: LintedAssignment['block']): Iterable<RuleFinding
       range,
       message: `${written} is not an escape: the backslash stays in the word`,
       remedy: `write ${instead}`,
-      fix: written === '\\$' ? writeFix(range, '$$') : undefined,
+      fix: written === '\\$' ? createReplacementFix(range, '$$') : undefined,
     }
   }
 }
@@ -97,10 +105,10 @@ const programFolders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/
 
 function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: LintContext): Iterable<RuleFinding> {
   if (isExecutable === undefined || unit.parts?.kind === 'template') return
-  const section = typeSectionOf(unit.type)
-  if (['RootDirectory', 'RootImage', 'ExecSearchPath'].some((key) => settingOf(unit, section, key) !== undefined))
+  const section = typeSpecificSectionName(unit.type)
+  if (['RootDirectory', 'RootImage', 'ExecSearchPath'].some((key) => effectiveValue(unit, section, key) !== undefined))
     return
-  for (const { block, value } of commandsOf(file)) {
+  for (const { block, value } of execAssignments(file)) {
     const { commands } = parseExecLine(value, unit.expand)
     for (const [index, command] of tokenizeExec(block).entries()) {
       const path = commands[index]?.path
@@ -146,7 +154,7 @@ function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding>
       if (isQuoted(word) || !/[^\\;];$/.test(word.raw)) continue
       const range = valueRange(block, word.to - 1, word.to)
       const isLast = word.to === block.value.length
-      const separated = fix('put a blank before it', replaceRange(range, ' ;'))
+      const separated = createFix('put a blank before it', replaceRange(range, ' ;'))
       yield {
         id: 'UF049',
         range,
@@ -170,18 +178,18 @@ type Variables = { readonly has: (name: string) => boolean; readonly isWhole: bo
 
 /** The variables that a unit sets. The set is incomplete if environment files or PAM sessions may add more. */
 function variablesOf(unit: LintedUnit): Variables {
-  const section = typeSectionOf(unit.type)
+  const section = typeSpecificSectionName(unit.type)
   const names = new Set<string>()
-  for (const { value } of assignmentsOf(unit, section, 'Environment')) {
-    for (const word of valueOr(splitWords(value, escapedWords), [])) names.add(word.slice(0, word.indexOf('=')))
+  for (const { value } of effectiveAssignments(unit, section, 'Environment')) {
+    for (const word of valueOr(splitWords(value, cEscapedWordSyntax), [])) names.add(word.slice(0, word.indexOf('=')))
   }
-  for (const { value } of assignmentsOf(unit, section, 'PassEnvironment')) {
+  for (const { value } of effectiveAssignments(unit, section, 'PassEnvironment')) {
     for (const name of value.split(/\s+/)) names.add(name)
   }
   const mayHaveMore =
     unit.main === undefined ||
-    assignmentsOf(unit, section, 'EnvironmentFile').length > 0 ||
-    settingOf(unit, section, 'PAMName') !== undefined
+    effectiveAssignments(unit, section, 'EnvironmentFile').length > 0 ||
+    effectiveValue(unit, section, 'PAMName') !== undefined
   return { has: (name) => names.has(name) || ownVariables.test(name), isWhole: !mayHaveMore }
 }
 
@@ -207,7 +215,7 @@ function* scriptVariables(block: Block, script: WordToken, known: Variables): It
       range,
       message,
       remedy: 'write $$ where the shell is to see a $',
-      fix: fix('write $$', replaceRange({ start: range.start, end: range.start }, '$')),
+      fix: createFix('write $$', replaceRange({ start: range.start, end: range.start }, '$')),
     }
   }
   const lead = /^["']?\$(?=[^$])/.exec(script.raw)
@@ -256,7 +264,7 @@ function* wordVariables(word: WordToken, known: Variables, command: CommandToken
       : `$${name} inside “${truncateForMessage(word.word)}” is not replaced`,
     remedy: `write \${${name}}, or $$${name} for the text`,
     // No fix for other variables: the program may interpret `$` itself.
-    fix: at === -1 || !isOfUnit ? undefined : writeFix(range, `\${${name}}`),
+    fix: at === -1 || !isOfUnit ? undefined : createReplacementFix(range, `\${${name}}`),
   }
 }
 
@@ -353,21 +361,21 @@ function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
       range: wordRange(command.first),
       message: `${truncateForMessage(block.value)}: systemd itself sends a signal to stop a service, and waits`,
       remedy: plain ? 'leave it out' : 'use KillSignal= for another signal',
-      fix: plain ? fix('remove it', removeBlock(block)) : undefined,
+      fix: plain ? createFix('remove it', removeBlock(block)) : undefined,
     }
   }
 }
 
 function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
-  const type = settingOf(unit, 'Service', 'Type') ?? 'simple'
-  if (!/^(?:simple|exec|idle)$/.test(type) || isEnabled(unit, 'Service', 'RemainAfterExit', false)) return
+  const type = effectiveValue(unit, 'Service', 'Type') ?? 'simple'
+  if (!/^(?:simple|exec|idle)$/.test(type) || isSettingTrue(unit, 'Service', 'RemainAfterExit', false)) return
   for (const { key, command } of eachCommand(file)) {
     if (key !== 'ExecStart' || !isContainerClient(command.program)) continue
     const run = command.args.findIndex(({ word }) => word === 'run')
     if (run === -1) continue
     const words = command.args.slice(run + 1)
     const detach = words
-      .slice(0, countRunOptions(words.map(({ word }) => word)))
+      .slice(0, countArgsBeforeImage(words.map(({ word }) => word)))
       .find(({ word }) => /^-[itPq]*d[itPq]*$|^--detach(?:=true)?$/.test(word))
     if (detach === undefined) continue
     yield {

@@ -1,38 +1,38 @@
 /** Lint rules for dependencies: UF080 to UF090. Rules: docs/rules/unit-files.md §9. */
 
 import { isUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
-import { plainRawWords, wordList, wordSet } from '../syntax/words.ts'
-import { typeSectionOf } from '../systemd/read-systemd.ts'
-import { byPosition } from './collector.ts'
-import type { LintContext, LintFix, LintRange, RuleFinding, SetFinding } from './finding.ts'
+import { unquotedKeepEscapesSyntax, wordList, wordSet } from '../syntax/words.ts'
+import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
+import { compareByPosition } from './collector.ts'
+import type { CrossUnitFinding, LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
   type DependencyName,
   dependenciesOf,
   dependencyNames,
+  effectiveValue,
   installTargetsOf,
-  isEnabled,
+  isSettingTrue,
   type LintedAssignment,
   type LintedFile,
   type LintedUnit,
   lastAssignment,
-  settingOf,
 } from './linted-unit.ts'
 import { dependsOn, type OrderEdge, orderingGraphOf } from './order.ts'
 import {
   addLineFix,
-  atValue,
-  fix,
+  createFix,
+  createReplacementFix,
   keyRange,
   lineRange,
   removeBlock,
   replaceRange,
   replaceValue,
   startOfFile,
+  valueLocation,
   valueRange,
-  writeFix,
 } from './ranges.ts'
-import type { LintedSet, LintRules } from './rule.ts'
+import type { LintedUnitSet, LintRules } from './rule.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
 
 /** Targets that users often name without their suffix. */
@@ -50,11 +50,11 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
         path,
         message: `${key}= without a value resets nothing: dependencies only add up`,
         remedy: 'remove it; to drop a dependency of another file, override the whole unit',
-        fix: fix(`remove ${key}=`, removeBlock(block)),
+        fix: createFix(`remove ${key}=`, removeBlock(block)),
       }
       continue
     }
-    for (const placed of tokenizeValue(block, plainRawWords)) {
+    for (const placed of tokenizeValue(block, unquotedKeepEscapesSyntax)) {
       const { word, raw } = placed
       const name = unit.expand(word)
       if (!name.ok || isUnitName(name.value)) continue
@@ -69,7 +69,7 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
           path,
           message: `“${raw}” in ${key}= is not a unit name: quotes and commas are part of it, and it is ignored`,
           remedy: 'write names separated by blanks',
-          fix: isWhole ? fix(`write ${key}=${better}`, replaceValue(block, better)) : undefined,
+          fix: isWhole ? createFix(`write ${key}=${better}`, replaceValue(block, better)) : undefined,
         }
         continue
       }
@@ -85,7 +85,7 @@ function* badNames(unit: LintedUnit): Iterable<RuleFinding> {
             : word.includes('.') || !isUnitName(`${word}.service`)
               ? `add the type of the unit: .${unitTypes.slice(0, 4).join(', .')} …; escape other characters`
               : `write ${word}.service, or another type`,
-        fix: writeFix(range, suffixed),
+        fix: createReplacementFix(range, suffixed),
       }
     }
   }
@@ -100,16 +100,16 @@ function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
   const stem = unit.name.slice(0, unit.name.lastIndexOf('.'))
   const isTrigger = /\.(?:socket|timer|path)$/.test(name)
   if (unit.type === 'service' && isTrigger) {
-    if (name.startsWith(`${stem}.`) || settingOf(unit, 'Service', 'Sockets')?.split(/\s+/).includes(name) === true)
+    if (name.startsWith(`${stem}.`) || effectiveValue(unit, 'Service', 'Sockets')?.split(/\s+/).includes(name) === true)
       return true
     // Sockets and paths start before basic.target, which starts before the service.
-    return !name.endsWith('.timer') && isEnabled(unit, 'Unit', 'DefaultDependencies', true)
+    return !name.endsWith('.timer') && isSettingTrue(unit, 'Unit', 'DefaultDependencies', true)
   }
   // A socket, timer or path is implicitly ordered before the unit that it activates.
   return /^(?:socket|timer|path)$/.test(unit.type) && name.startsWith(`${stem}.`)
 }
 
-function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
+function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedUnitSet): Iterable<RuleFinding> {
   const ordered = dependencyNames(unit, 'After', 'Before')
   const own = unit.loadedName ?? unit.name
   const isHere = (name: string): boolean => set.units.some(({ loadedName }) => loadedName === name)
@@ -197,7 +197,7 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
   for (const dependency of dependenciesOf(unit, 'After')) {
     const { loaded: name } = dependency
     if (!/^(?:multi-user|graphical)\.target$/.test(name) || !into.has(name)) continue
-    if (!isEnabled(unit, 'Unit', 'DefaultDependencies', true)) continue
+    if (!isSettingTrue(unit, 'Unit', 'DefaultDependencies', true)) continue
     yield {
       id: 'UF090',
       ...dependency.at,
@@ -211,15 +211,15 @@ function* contradictions(unit: LintedUnit): Iterable<RuleFinding> {
 /** A fix that removes the name from its assignment, or the whole assignment if it is the only name. */
 function removeName({ assignment, at }: DependencyName): LintFix {
   const { block, value } = assignment
-  const words = tokenizeValue(block, plainRawWords)
-  const index = words.findIndex((word) => byPosition({ range: wordRange(word) }, at) === 0)
-  if (words.length < 2 || index === -1) return fix(`remove ${assignment.key}=${value}`, removeBlock(block))
+  const words = tokenizeValue(block, unquotedKeepEscapesSyntax)
+  const index = words.findIndex((word) => compareByPosition({ range: wordRange(word) }, at) === 0)
+  if (words.length < 2 || index === -1) return createFix(`remove ${assignment.key}=${value}`, removeBlock(block))
   const [from, to] =
     index === 0 ? [0, words[1]?.from ?? 0] : [words[index - 1]?.to ?? 0, words[index]?.to ?? value.length]
-  return fix(`remove the name from ${assignment.key}=`, replaceRange(valueRange(block, from, to), ''))
+  return createFix(`remove the name from ${assignment.key}=`, replaceRange(valueRange(block, from, to), ''))
 }
 
-function* cycles(set: LintedSet): Iterable<SetFinding> {
+function* cycles(set: LintedUnitSet): Iterable<CrossUnitFinding> {
   const edges = orderingGraphOf(set)
   const done = new Set<string>()
   for (const start of edges.keys()) {
@@ -270,7 +270,7 @@ function cycleFrom(
   return undefined
 }
 
-function* missingUnits({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
+function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
   if (unitExists === undefined) return
   for (const unit of units) {
     if (unit.parts?.kind === 'template') continue
@@ -291,10 +291,10 @@ function* missingUnits({ units, names }: LintedSet, { unitExists }: LintContext)
 export const containsUnit = (name: string, names: ReadonlySet<string>): boolean =>
   names.has(name) || names.has(templateOf(name) ?? name)
 
-function* triggered({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
+function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
   for (const unit of units) {
     const { main } = unit
-    const trigger = triggerOf(unit)
+    const trigger = findTriggeredUnit(unit)
     if (main === undefined || trigger === undefined) continue
     const { written, loaded, given } = trigger
     // Only triggered services are checked for existence.
@@ -303,7 +303,7 @@ function* triggered({ units, names }: LintedSet, { unitExists }: LintContext): I
     const isMissing = unitExists?.(loaded) === false
     yield {
       id: accepts ? 'UF105' : 'UF102',
-      ...(given === undefined ? { path: main.path, range: firstHeaderRange(main) } : atValue(given)),
+      ...(given === undefined ? { path: main.path, range: firstHeaderRange(main) } : valueLocation(given)),
       message: accepts
         ? `Accept=yes needs a template for its connections: there is no ${written}`
         : isMissing
@@ -317,7 +317,7 @@ function* triggered({ units, names }: LintedSet, { unitExists }: LintContext): I
 }
 
 /** The unit that a socket, timer or path activates. */
-export type Trigger = {
+export type TriggeredUnit = {
   readonly written: string
   readonly loaded: string
   /** The assignment that names it; absent if it follows from the trigger's own name. */
@@ -327,15 +327,15 @@ export type Trigger = {
 }
 
 /** The unit that this one activates. Undefined for other unit types and if a specifier cannot be expanded. */
-export function triggerOf(unit: LintedUnit): Trigger | undefined {
+export function findTriggeredUnit(unit: LintedUnit): TriggeredUnit | undefined {
   const { parts, loadedName, type } = unit
   if (parts === undefined || loadedName === undefined || !/^(?:socket|timer|path)$/.test(type)) return undefined
-  const isForEach = type === 'socket' && isEnabled(unit, 'Socket', 'Accept', false)
+  const isForEach = type === 'socket' && isSettingTrue(unit, 'Socket', 'Accept', false)
   if (isForEach) {
     const template = `${parts.prefix}@.service`
     return { written: template, loaded: template, isForEach }
   }
-  const given = lastAssignment(unit, typeSectionOf(type), type === 'socket' ? 'Service' : 'Unit')
+  const given = lastAssignment(unit, typeSpecificSectionName(type), type === 'socket' ? 'Service' : 'Unit')
   if (given === undefined) {
     const serviceOf = (name: string): string => `${name.slice(0, -type.length)}service`
     return { written: serviceOf(unit.name), loaded: serviceOf(loadedName), isForEach }

@@ -3,10 +3,10 @@
 import { checkUnitName } from '../fleet/read-unit.ts'
 import { parseUnitName, unitTypes } from '../names/unit-name.ts'
 import { systemSearchPath } from '../systemd/unit-search-path.ts'
-import type { RuleFinding, SetFinding } from './finding.ts'
-import { type LintedFile, type LintedUnit, settingOf } from './linted-unit.ts'
-import { fix, insertAbove, keyRange, startOfFile } from './ranges.ts'
-import type { LintedSet, LintRules } from './rule.ts'
+import type { CrossUnitFinding, RuleFinding } from './finding.ts'
+import { effectiveValue, type LintedFile, type LintedUnit } from './linted-unit.ts'
+import { createFix, insertAbove, keyRange, startOfFile } from './ranges.ts'
+import type { LintedUnitSet, LintRules } from './rule.ts'
 
 function* names({ role, fileName, unitName, isInstalled }: LintedFile): Iterable<RuleFinding> {
   if (role === 'unit') {
@@ -56,7 +56,7 @@ function* modes({ mode, path }: LintedFile): Iterable<RuleFinding> {
 }
 
 function* secondCommands(unit: LintedUnit): Iterable<RuleFinding> {
-  if (settingOf(unit, 'Service', 'Type') === 'oneshot') return
+  if (effectiveValue(unit, 'Service', 'Type') === 'oneshot') return
   if (unit.main?.assignments.some(({ key, value }) => key === 'ExecStart' && value !== '') === false) return
   for (const dropIn of unit.dropIns) {
     const first = dropIn.assignments.find(({ section, key }) => section === 'Service' && key === 'ExecStart')
@@ -67,7 +67,7 @@ function* secondCommands(unit: LintedUnit): Iterable<RuleFinding> {
       path: dropIn.path,
       message: 'ExecStart= in a drop-in is added to that of the unit: with two, the service is refused',
       remedy: 'write an empty ExecStart= above it',
-      fix: fix('reset it first', insertAbove(first.block, 'ExecStart=')),
+      fix: createFix('reset it first', insertAbove(first.block, 'ExecStart=')),
     }
   }
 }
@@ -81,7 +81,7 @@ function rankOf(path: string): number | undefined {
   return rank === -1 ? undefined : rank
 }
 
-function* hiddenDropIns({ files }: LintedSet): Iterable<SetFinding> {
+function* hiddenDropIns({ files }: LintedUnitSet): Iterable<CrossUnitFinding> {
   const dropIns = files.filter(({ role }) => role === 'drop-in')
   for (const hidden of dropIns) {
     const rank = rankOf(hidden.path)

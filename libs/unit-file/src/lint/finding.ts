@@ -64,4 +64,4 @@ export type RuleFinding = Pick<LintFinding, 'range' | 'message' | 'remedy' | 'fi
 }
 
 /** A finding of a rule that checks all files together, and so must name the file. */
-export type SetFinding = RuleFinding & { readonly path: string }
+export type CrossUnitFinding = RuleFinding & { readonly path: string }

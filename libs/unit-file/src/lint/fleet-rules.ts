@@ -1,31 +1,39 @@
 /** Lint rules for units in a cluster: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
 
-import { defaultGraceMs, graceMsOf, isStopTimeout, namedContainer } from '../fleet/at-most-one.ts'
+import { defaultGraceMs, isStopTimeoutKey, namedContainer, stopTimeoutToGraceMs } from '../fleet/at-most-one.ts'
 import { knownFleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
-import { optionOf } from '../fleet/read-options.ts'
-import { sizeProblems } from '../fleet/read-unit.ts'
+import { blockToUnitOption } from '../fleet/read-options.ts'
+import { checkUnitSize } from '../fleet/read-unit.ts'
 import { checkRequirements, hasAtMostOne, readRequirements } from '../fleet/requirements.ts'
 import { isUnitName } from '../names/unit-name.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
-import { typeSectionOf } from '../systemd/read-systemd.ts'
-import { containerRuns, runOption } from '../values/container-run.ts'
-import { containsUnit, triggerOf } from './dependency-rules.ts'
-import type { LintContext, RuleFinding, SetFinding } from './finding.ts'
+import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
+import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
+import { containsUnit, findTriggeredUnit } from './dependency-rules.ts'
+import type { CrossUnitFinding, LintContext, RuleFinding } from './finding.ts'
 import {
   dependencyNames,
-  filesOf,
-  isEnabled,
+  isSettingTrue,
   type LintedFile,
   type LintedUnit,
   lastAssignment,
-  lastHeader,
+  lastSectionHeader,
+  mainFileAndDropIns,
   serviceTypeOf,
 } from './linted-unit.ts'
 import { dependsOn } from './order.ts'
-import { atValue, fix, insertBelow, keyRange, startOfFile, valueRange, writeFix } from './ranges.ts'
-import type { LintedSet, LintRules } from './rule.ts'
+import {
+  createFix,
+  createReplacementFix,
+  insertBelow,
+  keyRange,
+  startOfFile,
+  valueLocation,
+  valueRange,
+} from './ranges.ts'
+import type { LintedUnitSet, LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
 /** An assignment in [X-Fleet], and its file. */
@@ -41,10 +49,10 @@ const requirementsIn = (unit: LintedUnit): readonly Requirement[] =>
 
 /** The files that would be submitted: none for a unit that is installed on a host, or that has only drop-ins. */
 const clusterFilesOf = (unit: LintedUnit): readonly LintedFile[] =>
-  unit.main?.isInstalled === false ? filesOf(unit) : []
+  unit.main?.isInstalled === false ? mainFileAndDropIns(unit) : []
 
 const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] =>
-  requirements.flatMap(({ block }) => optionOf(block) ?? [])
+  requirements.flatMap(({ block }) => blockToUnitOption(block) ?? [])
 
 /** The [X-Fleet] options of a unit. */
 export const fleetOptionsOf = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
@@ -65,7 +73,7 @@ function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
       message,
       remedy: nearest === undefined ? remedy : `write ${nearest}=`,
       severity: severity === 'warning' && kind !== 'unknown-key' ? severity : undefined,
-      fix: writeFix(range, nearest, '='),
+      fix: createReplacementFix(range, nearest, '='),
     }
   }
 }
@@ -74,8 +82,8 @@ function* sizes(unit: LintedUnit): Iterable<RuleFinding> {
   const files = clusterFilesOf(unit)
   // Skip the exact size check for files far below the limit.
   if (files.reduce((sum, { text }) => sum + text.length, 0) < 200_000) return
-  const options = files.flatMap(({ source }) => source.blocks.flatMap((block) => optionOf(block) ?? []))
-  for (const { message, remedy } of sizeProblems(unit.name, renderOptions(options))) {
+  const options = files.flatMap(({ source }) => source.blocks.flatMap((block) => blockToUnitOption(block) ?? []))
+  for (const { message, remedy } of checkUnitSize(unit.name, renderOptions(options))) {
     yield { id: 'UF016', range: startOfFile, message, remedy }
   }
 }
@@ -86,29 +94,36 @@ function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
   if (setting === undefined || !hasAtMostOne(name, fleetOptionsOf(unit))) return
   if (unit.type !== 'service') {
     const message = `AtMostOne= stops ${unit.name}, but no service that it starts or that uses it`
-    yield { id: 'UF130', ...atValue(setting), message, remedy: 'write AtMostOne=true in that service' }
+    yield { id: 'UF130', ...valueLocation(setting), message, remedy: 'write AtMostOne=true in that service' }
     return
   }
   const mode = lastAssignment(unit, 'Service', 'KillMode')
   if (mode?.value === 'process' || mode?.value === 'none') {
     const message = `KillMode=${mode.value} leaves processes behind, in spite of AtMostOne=`
-    yield { id: 'UF130', ...atValue(mode), message, remedy: 'remove it, or write KillMode=mixed' }
+    yield { id: 'UF130', ...valueLocation(mode), message, remedy: 'remove it, or write KillMode=mixed' }
   }
-  const timeout = unit.assignments.findLast(({ key }) => isStopTimeout(key))
-  if (timeout !== undefined && graceMsOf(timeout.value) === undefined) {
+  const timeout = unit.assignments.findLast(({ key }) => isStopTimeoutKey(key))
+  if (timeout !== undefined && stopTimeoutToGraceMs(timeout.value) === undefined) {
     const message = `AtMostOne= cannot wait without a limit: a machine that loses the cluster kills ${unit.name} ${defaultGraceMs / 1000} s after it began to stop`
     yield {
       id: 'UF130',
-      ...atValue(timeout),
+      ...valueLocation(timeout),
       message,
       remedy: 'write the time that it needs, such as TimeoutStopSec=30',
     }
   }
   for (const command of unit.assignments.filter(({ key }) => key.startsWith('ExecStart'))) {
-    const outside = containerRuns(command.value).filter((run) => runOption(run, 'cgroups') !== 'split')
+    const outside = findContainerRunCommands(command.value).filter(
+      (run) => containerRunOptionValue(run, 'cgroups') !== 'split',
+    )
     if (outside.every((run) => namedContainer(name, run) !== undefined)) continue
     const message = 'AtMostOne= cannot kill a container whose name it does not know'
-    yield { id: 'UF130', ...atValue(command), message, remedy: 'give it a name without variables, such as --name %p' }
+    yield {
+      id: 'UF130',
+      ...valueLocation(command),
+      message,
+      remedy: 'give it a name without variables, such as --name %p',
+    }
   }
 }
 
@@ -120,7 +135,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
     /MachineID|MachineMetadata|MachineBootID|MachineOf/.test(block.key),
   )
   if (isPinned || clusterFilesOf(unit).length === 0) return
-  const section = typeSectionOf(unit.type)
+  const section = typeSpecificSectionName(unit.type)
   for (const { block, section: within, key, value, path } of unit.assignments) {
     const isNeeded =
       within === section
@@ -140,11 +155,11 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
-function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): Iterable<RuleFinding> {
+function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedUnitSet): Iterable<RuleFinding> {
   // A unit with only Wants= is meant to keep running without its peer.
   const bound = dependencyNames(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds')
   const ordered = dependencyNames(unit, 'After', 'Before')
-  const anchor = lastHeader(unit.main, 'Unit')
+  const anchor = lastSectionHeader(unit.main, 'Unit')
   for (const { written, loaded, block, path } of peersOf(unit)) {
     // A timer and its service are not meant to stop together.
     if (bound.has(loaded) || !isUnitName(loaded) || isOneTrigger(unit, loaded)) continue
@@ -162,20 +177,24 @@ function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedSet): It
       message: `${unit.name} goes where ${written} is, and stays when ${written} stops`,
       remedy: `add ${lines.join(' and ')} in [Unit]`,
       fix:
-        isPossible && anchor !== undefined ? fix(`add ${lines[0]}`, insertBelow(anchor, lines.join('\n'))) : undefined,
+        isPossible && anchor !== undefined
+          ? createFix(`add ${lines[0]}`, insertBelow(anchor, lines.join('\n')))
+          : undefined,
     }
   }
 }
 
 /** Whether a unit stays active. BindsTo= on one that exits would stop the dependent unit too. */
 const staysActive = (unit: LintedUnit): boolean =>
-  unit.type !== 'service' || serviceTypeOf(unit) !== 'oneshot' || isEnabled(unit, 'Service', 'RemainAfterExit', false)
+  unit.type !== 'service' ||
+  serviceTypeOf(unit) !== 'oneshot' ||
+  isSettingTrue(unit, 'Service', 'RemainAfterExit', false)
 
 /** Whether one of the two units activates the other. */
 function isOneTrigger(unit: LintedUnit, peer: string): boolean {
   const stemOf = (name = ''): string => name.slice(0, name.lastIndexOf('.'))
   return (
-    triggerOf(unit)?.loaded === peer ||
+    findTriggeredUnit(unit)?.loaded === peer ||
     (/\.(?:socket|timer|path)$/.test(peer) && stemOf(peer) === stemOf(unit.loadedName))
   )
 }
@@ -195,7 +214,7 @@ function peersOf(unit: LintedUnit): readonly Peer[] {
   })
 }
 
-function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
+function* peers({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
   const byName = new Map(units.map((unit) => [unit.loadedName ?? unit.name, unit]))
   const reported = new Set<LintedUnit>()
   for (const unit of units) {
@@ -216,7 +235,7 @@ function* peers({ units, names }: LintedSet, { unitExists }: LintContext): Itera
     if (own === undefined) continue
     yield {
       id: 'UF114',
-      ...atValue(own),
+      ...valueLocation(own),
       message: `MachineOf= forms a cycle: ${[...circle, unit].map(({ name }) => name).join(' → ')}; each unit waits for the next, and none is placed`,
       remedy: 'let one of them be placed by itself',
     }
@@ -245,7 +264,7 @@ function findMachineOfCycle(
 /** Whether a glob targets instances of this unit's own prefix. */
 const isOfItsKind = (glob: string, { parts }: LintedUnit): boolean => glob.startsWith(`${parts?.prefix ?? ''}@`)
 
-function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Iterable<SetFinding> {
+function* unmatchedGlobs({ units }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
   for (const unit of units) {
     for (const requirement of requirementsIn(unit)) {
       const globsFor = (name: string): readonly string[] => {
@@ -258,7 +277,7 @@ function* unmatchedGlobs({ units }: LintedSet, { unitExists }: LintContext): Ite
           continue
         yield {
           id: 'UF116',
-          ...atValue(requirement),
+          ...valueLocation(requirement),
           message: `${requirement.block.key}=${written[index]} matches none of the units`,
           remedy: 'correct the pattern: it is matched with whole names, such as web@*.service',
         }
@@ -275,7 +294,7 @@ function matches(glob: string, { name, parts }: LintedUnit): boolean {
   return ['1', 'i', instance].some((text) => matchGlob(glob, `${parts.prefix}@${text}.${parts.type}`))
 }
 
-function* unusedTemplates({ units, files }: LintedSet): Iterable<SetFinding> {
+function* unusedTemplates({ units, files }: LintedUnitSet): Iterable<CrossUnitFinding> {
   const asked = new Set(files.flatMap(({ source }) => source.blocks.flatMap(instancesIn)))
   for (const { parts } of units) if (parts?.kind === 'instance') asked.add(`${parts.prefix}@.${parts.type}`)
   for (const unit of units) {

@@ -1,5 +1,5 @@
 /** The systemd version that introduced each key, according to its release notes. A key may be older than listed. */
-import { cgroupSections, execSections, qualifiedKeys } from '../syntax/known-options.ts'
+import { cgroupSections, execSections, sectionQualifiedKeys } from '../syntax/known-options.ts'
 import { wordList } from '../syntax/words.ts'
 
 const byVersion = {
@@ -70,16 +70,18 @@ const since = new Map(
   Object.entries(byVersion).flatMap(([version, keys]) => wordList(keys).map((key) => [key, Number(version)] as const)),
 )
 const newerSince = new Map(
-  newer.flatMap(([version, sections, keys]) => qualifiedKeys(sections, keys).map((key) => [key, version] as const)),
+  newer.flatMap(([version, sections, keys]) =>
+    sectionQualifiedKeys(sections, keys).map((key) => [key, version] as const),
+  ),
 )
 
 /** The first systemd version with this key; undefined if it predates version 229. */
-export const keySince = (section: string, key: string): number | undefined =>
+export const versionIntroducingKey = (section: string, key: string): number | undefined =>
   newerSince.get(`${section}.${key}`) ?? since.get(key)
 
 /** Whether that version of systemd has the key. */
-export const isKnownTo = (systemdVersion: number, section: string, key: string): boolean =>
-  (keySince(section, key) ?? 0) <= systemdVersion
+export const isKeyInSystemdVersion = (systemdVersion: number, section: string, key: string): boolean =>
+  (versionIntroducingKey(section, key) ?? 0) <= systemdVersion
 
 /** Whether the key is one of those that came after systemd 252. */
-export const isNewerKey = (section: string, key: string): boolean => newerSince.has(`${section}.${key}`)
+export const isKeyNewerThan252 = (section: string, key: string): boolean => newerSince.has(`${section}.${key}`)

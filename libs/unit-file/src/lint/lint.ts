@@ -6,7 +6,7 @@
 import { groupBy } from '@cluster/prelude'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
 import { lintCatalogue } from './catalogue.ts'
-import { byPosition, createCollector, type LintOmission } from './collector.ts'
+import { compareByPosition, createFindingCollector, type OmittedFindings } from './collector.ts'
 import { colocationRules } from './colocation-rules.ts'
 import { commandRules } from './command-rules.ts'
 import { containerRules } from './container-rules.ts'
@@ -15,7 +15,13 @@ import { fileRules } from './file-rules.ts'
 import type { LintContext, LintFile, LintFinding, RuleFinding } from './finding.ts'
 import { applyFixes } from './fix.ts'
 import { fleetRules } from './fleet-rules.ts'
-import { filesOf, type LintedFile, type LintedUnit, lintedFile, lintedUnit } from './linted-unit.ts'
+import {
+  assembleLintedUnit,
+  type LintedFile,
+  type LintedUnit,
+  mainFileAndDropIns,
+  parseLintedFile,
+} from './linted-unit.ts'
 import { lookalikeRules } from './lookalike-rules.ts'
 import type { LintRules } from './rule.ts'
 import { serviceRules } from './service-rules.ts'
@@ -41,7 +47,7 @@ const topics: readonly LintRules[] = [
  * file, are skipped.
  */
 export const lintUnit = (file: LintFile, context: LintContext = {}): readonly LintFinding[] =>
-  reportOn([lintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
+  reportOn([parseLintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
 
 /**
  * Lints several files and returns the findings by file and position. Each unit is checked with its drop-ins applied,
@@ -52,7 +58,7 @@ export const lintUnit = (file: LintFile, context: LintContext = {}): readonly Li
  * @param files units and drop-ins; if two units have the same name, references resolve to the first
  */
 export const lintUnits = (files: readonly LintFile[], context: LintContext = {}): readonly LintFinding[] =>
-  reportOn(files.map(lintedFile), context, { together: true, findingsMax: Infinity }).findings
+  reportOn(files.map(parseLintedFile), context, { together: true, findingsMax: Infinity }).findings
 
 /** Limits on what lint reads and reports. The defaults suit a service that accepts untrusted files. */
 export type LintLimits = {
@@ -69,18 +75,18 @@ export type LintReport = {
   /** Sorted by file and position, like the result of `lintUnits`. */
   readonly findings: readonly LintFinding[]
   /** The files for which findings were left out. An error is always reported if one was found. */
-  readonly omissions: readonly LintOmission[]
+  readonly omissions: readonly OmittedFindings[]
 }
 
 /** Like `lintUnits`, but with limits that bound time and memory per file. `omissions` says what was left out. */
 export function lintReport(files: readonly LintFile[], context: LintContext = {}, limits: LintLimits = {}): LintReport {
   const { findingsMax = 200, sizeBytesMax = 4 * 1024 * 1024, linesMax = 20_000 } = limits
-  const tooLarge = files.flatMap((file): LintOmission[] => {
+  const tooLarge = files.flatMap((file): OmittedFindings[] => {
     const why = whyTooLarge(file, sizeBytesMax, linesMax)
     return why === undefined ? [] : [{ path: file.path, counts: { error: 0, warning: 0, info: 0 }, why }]
   })
   const left = new Set(tooLarge.map(({ path }) => path))
-  const looked = files.filter(({ path }) => !left.has(path)).map(lintedFile)
+  const looked = files.filter(({ path }) => !left.has(path)).map(parseLintedFile)
   const { findings, omissions } = reportOn(looked, context, { together: true, findingsMax })
   return { findings, omissions: [...tooLarge, ...omissions] }
 }
@@ -100,7 +106,7 @@ function reportOn(
   context: LintContext,
   { together, findingsMax }: { readonly together: boolean; readonly findingsMax: number },
 ): LintReport {
-  const collector = createCollector(findingsMax)
+  const collector = createFindingCollector(findingsMax)
   const collect = (path: string, complaints: Iterable<RuleFinding>): void => {
     if (collector.isFull(path)) return
     for (const complaint of complaints) {
@@ -112,12 +118,12 @@ function reportOn(
   const whole = units.filter(({ main }) => main !== undefined)
   const set = { units: whole, files, names: new Set(whole.map(({ name }) => name)) }
   for (const unit of units) {
-    for (const file of filesOf(unit)) {
+    for (const file of mainFileAndDropIns(unit)) {
       for (const topic of topics) for (const check of topic.file ?? []) collect(file.path, check(file, unit, context))
     }
   }
   for (const unit of units) {
-    const path = filesOf(unit)[0]?.path ?? unit.name
+    const path = mainFileAndDropIns(unit)[0]?.path ?? unit.name
     for (const topic of topics) for (const check of topic.unit ?? []) collect(path, check(unit, context, set))
   }
   for (const check of together ? topics.flatMap((topic) => topic.set ?? []) : []) {
@@ -129,7 +135,7 @@ function reportOn(
   const findings = [...collector.findings()].sort(
     (one, other) =>
       (order.get(one.path) ?? 0) - (order.get(other.path) ?? 0) ||
-      byPosition(one, other) ||
+      compareByPosition(one, other) ||
       compareBytes(one.id, other.id),
   )
   return { findings, omissions: collector.omissions() }
@@ -150,7 +156,7 @@ function unitsOf(files: readonly LintedFile[]): readonly LintedUnit[] {
   const unitOf = (name: string, main?: LintedFile): LintedUnit => {
     const own = dropIns.get(name)?.sort((one, other) => compareBytes(one.fileName, other.fileName)) ?? []
     dropIns.delete(name)
-    return lintedUnit(name, main, own)
+    return assembleLintedUnit(name, main, own)
   }
   const withMain = files.filter(({ role }) => role === 'unit').map((main) => unitOf(main.unitName, main))
   return [...withMain, ...[...dropIns.keys()].map((name) => unitOf(name))]

@@ -2,7 +2,7 @@
 
 import { groupBy } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
-import { anyMachine, expandSpecifiers } from '../names/specifiers.ts'
+import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
@@ -13,14 +13,14 @@ import {
   type UnitFile,
   type UnitFileBlock,
 } from '../syntax/source.ts'
-import { plainRawWords, wordsUntilError } from '../syntax/words.ts'
-import { sectionsOf } from '../systemd/read-systemd.ts'
+import { unquotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
+import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import type { ExpandWord } from '../values/exec-line.ts'
 import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
 import type { ParsedValue } from '../values/value-parser.ts'
 import type { LintFile, LintRange } from './finding.ts'
-import { startOfFile, textRange } from './ranges.ts'
+import { blockTextRange, startOfFile } from './ranges.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
 
 /** An assignment to a key that systemd knows in that section. */
@@ -77,13 +77,13 @@ const typeOf = (name: string): UnitType =>
 const machineFolder = /(?:^|\/)(?:etc|run|lib)\/systemd\/(?:system|user)(?:\.\w+)?\/(?:[^/]+\.d\/)?[^/]+$/
 
 /** Parses a file for linting. Never fails, whatever the content. */
-export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
+export function parseLintedFile({ path, text: given, mode }: LintFile): LintedFile {
   const text = typeof given === 'string' ? given : decodeBytes(given)
   const source = parseUnitFile(text)
   const owner = /(?:^|\/)([^/]+)\.d\/[^/]+$/.exec(path)?.[1]
   const unitName = owner ?? baseName(path)
   const type = typeOf(unitName)
-  const sections = sectionsOf(type)
+  const sections = sectionsForUnitType(type)
   const assignments: LintedAssignment[] = []
   for (const block of source.blocks) {
     if (block.kind !== 'assignment' || block.section === undefined || !sections.has(block.section)) continue
@@ -106,25 +106,29 @@ export function lintedFile({ path, text: given, mode }: LintFile): LintedFile {
 }
 
 /** Builds a unit from its main file and its drop-ins, which must be in the order in which they apply. */
-export function lintedUnit(name: string, main: LintedFile | undefined, dropIns: readonly LintedFile[]): LintedUnit {
+export function assembleLintedUnit(
+  name: string,
+  main: LintedFile | undefined,
+  dropIns: readonly LintedFile[],
+): LintedUnit {
   const parts = unitNameParts(name)
   const loadedName = parts?.kind === 'template' ? `${parts.prefix}@i.${parts.type}` : parts?.name
-  const assignments = filesOf({ main, dropIns }).flatMap((file) => file.assignments)
+  const assignments = mainFileAndDropIns({ main, dropIns }).flatMap((file) => file.assignments)
   const byKey = groupBy(assignments, ({ section, key }) => `${section}.${key}`)
-  const expand: ExpandWord = (word) => expandSpecifiers(loadedName ?? 'a.service', word, anyMachine)
+  const expand: ExpandWord = (word) => expandSpecifiers(loadedName ?? 'a.service', word, placeholderSpecifierContext)
   return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }
 }
 
 /** The files of a unit, in the order in which they apply. */
-export const filesOf = ({ main, dropIns }: Pick<LintedUnit, 'main' | 'dropIns'>): readonly LintedFile[] =>
+export const mainFileAndDropIns = ({ main, dropIns }: Pick<LintedUnit, 'main' | 'dropIns'>): readonly LintedFile[] =>
   main === undefined ? dropIns : [main, ...dropIns]
 
 /** The non-empty `Exec…=` assignments of a file or unit. */
-export const commandsOf = ({ assignments }: LintedFile | LintedUnit): readonly LintedAssignment[] =>
+export const execAssignments = ({ assignments }: LintedFile | LintedUnit): readonly LintedAssignment[] =>
   assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
 
 /** The last header of a section, below which a fix can add a line. */
-export const lastHeader = (file: LintedFile | undefined, section: string): UnitFileBlock | undefined =>
+export const lastSectionHeader = (file: LintedFile | undefined, section: string): UnitFileBlock | undefined =>
   file?.source.blocks.findLast((block) => block.kind === 'header' && block.name === section)
 
 /** The value as systemd parses it, with its messages. */
@@ -138,7 +142,7 @@ export const isValidValue = (assignment: LintedAssignment, unit: LintedUnit): bo
   parseAssignmentValue(assignment, unit).findings.length === 0
 
 /** The effective assignments to a key: for a list those after the last reset, otherwise the last one. */
-export function assignmentsOf(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
+export function effectiveAssignments(unit: LintedUnit, section: string, key: string): readonly LintedAssignment[] {
   const all = unit.byKey.get(`${section}.${key}`)
   const last = all?.at(-1)
   if (all === undefined || last === undefined) return []
@@ -148,21 +152,21 @@ export function assignmentsOf(unit: LintedUnit, section: string, key: string): r
 }
 
 export const lastAssignment = (unit: LintedUnit, section: string, key: string): LintedAssignment | undefined =>
-  assignmentsOf(unit, section, key).at(-1)
+  effectiveAssignments(unit, section, key).at(-1)
 
 /** The effective value of a single-valued key. */
-export const settingOf = (unit: LintedUnit, section: string, key: string): string | undefined =>
+export const effectiveValue = (unit: LintedUnit, section: string, key: string): string | undefined =>
   lastAssignment(unit, section, key)?.value
 
-export const isEnabled = (unit: LintedUnit, section: string, key: string, byDefault: boolean): boolean =>
-  parseBoolean(settingOf(unit, section, key) ?? '') ?? byDefault
+export const isSettingTrue = (unit: LintedUnit, section: string, key: string, byDefault: boolean): boolean =>
+  parseBoolean(effectiveValue(unit, section, key) ?? '') ?? byDefault
 
 /** The service's effective `Type=`. */
 export const serviceTypeOf = (unit: LintedUnit): string => {
-  const given = settingOf(unit, 'Service', 'Type')
+  const given = effectiveValue(unit, 'Service', 'Type')
   if (given !== undefined) return given
-  if (settingOf(unit, 'Service', 'BusName') !== undefined) return 'dbus'
-  return assignmentsOf(unit, 'Service', 'ExecStart').length > 0 ? 'simple' : 'oneshot'
+  if (effectiveValue(unit, 'Service', 'BusName') !== undefined) return 'dbus'
+  return effectiveAssignments(unit, 'Service', 'ExecStart').length > 0 ? 'simple' : 'oneshot'
 }
 
 /** A name in a dependency list, with its position. */
@@ -179,8 +183,8 @@ export type DependencyName = {
 /** The unit names in the given dependency lists, such as `After`, with their positions. */
 export function dependenciesOf(unit: LintedUnit, ...keys: readonly string[]): readonly DependencyName[] {
   return keys.flatMap((key) =>
-    assignmentsOf(unit, 'Unit', key).flatMap((assignment) =>
-      tokenizeValue(assignment.block, plainRawWords).flatMap((word) => {
+    effectiveAssignments(unit, 'Unit', key).flatMap((assignment) =>
+      tokenizeValue(assignment.block, unquotedKeepEscapesSyntax).flatMap((word) => {
         const loaded = unit.expand(word.word)
         const at = { path: assignment.path, range: wordRange(word) }
         return loaded.ok ? [{ written: word.word, loaded: loaded.value, assignment, at }] : []
@@ -196,11 +200,13 @@ export const dependencyNames = (unit: LintedUnit, ...keys: readonly string[]): R
 /** The units in `WantedBy=` and `RequiredBy=`. */
 export const installTargetsOf = (unit: LintedUnit): readonly string[] =>
   ['WantedBy', 'RequiredBy'].flatMap((key) =>
-    assignmentsOf(unit, 'Install', key).flatMap(({ value }) => wordsUntilError(value, plainRawWords).words),
+    effectiveAssignments(unit, 'Install', key).flatMap(
+      ({ value }) => wordsUntilError(value, unquotedKeepEscapesSyntax).words,
+    ),
   )
 
 /** The position for a finding about a missing setting: the section's header, or else the first line. */
 export function sectionRange({ source }: LintedFile, section: string): LintRange {
   const header = source.blocks.find((block): block is HeaderBlock => block.kind === 'header' && block.name === section)
-  return header === undefined ? startOfFile : textRange(header)
+  return header === undefined ? startOfFile : blockTextRange(header)
 }

@@ -6,12 +6,12 @@
 import { formatCodePoint } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
-import { relaxedWords } from '../syntax/words.ts'
-import { sectionsOf } from '../systemd/read-systemd.ts'
+import { relaxedEscapeWordSyntax } from '../syntax/words.ts'
+import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import { shellScriptOf } from './command-rules.ts'
 import type { LintFix, LintRange, RuleFinding } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
-import { keyRange, rangeIn, replaceRange, valueRange } from './ranges.ts'
+import { keyRange, rangeWithinBlock, replaceRange, valueRange } from './ranges.ts'
 import type { LintRules } from './rule.ts'
 import { tokenizeExec, tokenizeValue, type WordToken } from './tokens.ts'
 
@@ -61,7 +61,7 @@ function pastedIn({ raw, from }: WordToken, isScript: boolean): readonly Pasted[
 function pastedInValue(block: AssignmentBlock): readonly Pasted[] {
   if (!/[^\0-\x7f]/.test(block.value)) return []
   if (knownOption(block.section ?? '', block.key)?.type !== 'command') {
-    return tokenizeValue(block, relaxedWords).flatMap((word) => pastedIn(word, false))
+    return tokenizeValue(block, relaxedEscapeWordSyntax).flatMap((word) => pastedIn(word, false))
   }
   return tokenizeExec(block).flatMap((command) => {
     const script = shellScriptOf(command)
@@ -70,12 +70,12 @@ function pastedInValue(block: AssignmentBlock): readonly Pasted[] {
 }
 
 function* pastedCharacters({ source, type }: LintedFile): Iterable<RuleFinding> {
-  const sections = sectionsOf(type)
+  const sections = sectionsForUnitType(type)
   for (const block of source.blocks) {
     if (block.kind === 'header') {
       const [character] = block.name.match(blank) ?? block.name.match(/[\u2010-\u2015\u2212]/) ?? []
       const at = character === undefined ? 0 : block.text.indexOf(character)
-      if (character !== undefined) yield complaint(rangeIn(block, at, at + 1), character, block.text)
+      if (character !== undefined) yield complaint(rangeWithinBlock(block, at, at + 1), character, block.text)
     }
     if (block.kind !== 'assignment' || block.section === undefined) continue
     if (!sections.has(block.section) && block.section !== 'X-Fleet') continue

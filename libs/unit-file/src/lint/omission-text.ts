@@ -1,13 +1,13 @@
 /** Describes the findings that a report left out. */
 import type { LintSeverity } from './catalogue.ts'
-import type { LintOmission } from './collector.ts'
+import type { OmittedFindings } from './collector.ts'
 
 const severities: readonly LintSeverity[] = ['error', 'warning', 'info']
 
 /**
  * For example `300 more findings are not shown: 12 errors, 288 warnings`, or why a file was skipped. Without the path.
  */
-export function omissionText({ counts, why }: LintOmission): string {
+export function describeOmittedFindings({ counts, why }: OmittedFindings): string {
   const some = severities.filter((severity) => counts[severity] > 0)
   const total = some.reduce((sum, severity) => sum + counts[severity], 0)
   const parts = some.map(

@@ -1,7 +1,7 @@
 /** The ordering graph (After= and Before=) of the linted units. */
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { type DependencyName, dependenciesOf, dependencyNames, type LintedUnit } from './linted-unit.ts'
-import type { LintedSet } from './rule.ts'
+import type { LintedUnitSet } from './rule.ts'
 
 /** `from` starts after `to`, as declared in the file of `unit`. */
 export type OrderEdge = {
@@ -14,10 +14,10 @@ export type OrderEdge = {
 type Edges = ReadonlyMap<string, readonly OrderEdge[]>
 
 /** All ordering edges of a set, indexed by the unit that starts later. */
-export const orderingGraphOf = (set: LintedSet): Edges =>
+export const orderingGraphOf = (set: LintedUnitSet): Edges =>
   getOrCreate(orders, set, () => groupBy(set.units.flatMap(edgesOf), ({ from }) => from))
 
-const orders = new WeakMap<LintedSet, Edges>()
+const orders = new WeakMap<LintedUnitSet, Edges>()
 
 function edgesOf(unit: LintedUnit): readonly OrderEdge[] {
   const own = unit.loadedName
@@ -35,7 +35,7 @@ const stepsMax = 10_000
  * Whether `unit` is transitively ordered after `other`, or requires it. In both cases `other` must not be ordered after
  * `unit`.
  */
-export function dependsOn(set: LintedSet, unit: string, other: string): boolean {
+export function dependsOn(set: LintedUnitSet, unit: string, other: string): boolean {
   const units = getOrCreate(unitsByName, set, () => new Map(set.units.map((each) => [each.loadedName, each])))
   const seen = new Set([unit])
   const open = [unit]
@@ -52,4 +52,4 @@ export function dependsOn(set: LintedSet, unit: string, other: string): boolean 
   return false
 }
 
-const unitsByName = new WeakMap<LintedSet, ReadonlyMap<string | undefined, LintedUnit>>()
+const unitsByName = new WeakMap<LintedUnitSet, ReadonlyMap<string | undefined, LintedUnit>>()

@@ -2,14 +2,14 @@
 import {
   type AssignmentBlock,
   type HeaderBlock,
+  type InvalidLineBlock,
   isComment,
-  type JunkBlock,
   type Position,
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import type { LintFix, LintRange, TextEdit } from './finding.ts'
 
-type LogicalBlock = AssignmentBlock | HeaderBlock | JunkBlock
+type LogicalBlock = AssignmentBlock | HeaderBlock | InvalidLineBlock
 
 const byteOrderMark = '\ufeff'
 
@@ -63,24 +63,24 @@ function positionIn(block: LogicalBlock, offset: number): Position {
 }
 
 /** The file range of a part of a block's text. */
-export const rangeIn = (block: LogicalBlock, from: number, to: number): LintRange => {
+export const rangeWithinBlock = (block: LogicalBlock, from: number, to: number): LintRange => {
   const start = positionIn(block, from)
   if (to <= from) return { start, end: start }
   const last = positionIn(block, to - 1)
   return { start, end: { line: last.line, column: last.column + 1 } }
 }
 
-export const keyRange = (block: AssignmentBlock): LintRange => rangeIn(block, 0, block.key.length)
+export const keyRange = (block: AssignmentBlock): LintRange => rangeWithinBlock(block, 0, block.key.length)
 
 /** The range of an assignment's value, or of a part of it. For an empty value, the range of the key. */
 export function valueRange(block: AssignmentBlock, from = 0, to = block.value.length): LintRange {
   if (block.value === '') return keyRange(block)
   const offset = block.text.length - block.value.length
-  return rangeIn(block, offset + from, offset + to)
+  return rangeWithinBlock(block, offset + from, offset + to)
 }
 
 /** The file and range of an assignment's value, for a finding. */
-export const atValue = ({ block, path }: { readonly block: AssignmentBlock; readonly path: string }) => ({
+export const valueLocation = ({ block, path }: { readonly block: AssignmentBlock; readonly path: string }) => ({
   path,
   range: valueRange(block),
 })
@@ -91,7 +91,7 @@ export const rangeOnLine = (line: number, from: number, to: number): LintRange =
   end: { line, column: to + 1 },
 })
 
-export const textRange = (block: LogicalBlock): LintRange => rangeIn(block, 0, block.text.length)
+export const blockTextRange = (block: LogicalBlock): LintRange => rangeWithinBlock(block, 0, block.text.length)
 
 /** The range of a block's physical line at `index`, without its line ending. */
 export const lineRange = (block: UnitFileBlock, index: number, from = 0): LintRange =>
@@ -107,16 +107,17 @@ export const removeBlock = (block: UnitFileBlock): TextEdit => ({
 })
 
 /** Builds a fix from edits. @param title what it does, as an imperative */
-export const fix = (title: string, ...edits: readonly TextEdit[]): LintFix => ({ title, edits })
+export const createFix = (title: string, ...edits: readonly TextEdit[]): LintFix => ({ title, edits })
 
 export const replaceRange = (range: LintRange, text: string): TextEdit => ({ range, text })
 
 /** The fix `write TEXT`, which replaces a range; undefined without a replacement. */
-export const writeFix = (range: LintRange, text: string | undefined, suffix = ''): LintFix | undefined =>
-  text === undefined ? undefined : fix(`write ${text}${suffix}`, replaceRange(range, text))
+export const createReplacementFix = (range: LintRange, text: string | undefined, suffix = ''): LintFix | undefined =>
+  text === undefined ? undefined : createFix(`write ${text}${suffix}`, replaceRange(range, text))
 
 /** The fix `add LINE`, which inserts a line below a block. */
-export const addLineFix = (block: UnitFileBlock, line: string): LintFix => fix(`add ${line}`, insertBelow(block, line))
+export const addLineFix = (block: UnitFileBlock, line: string): LintFix =>
+  createFix(`add ${line}`, insertBelow(block, line))
 
 /** An edit that replaces a value or a part of it. A part that spans several lines becomes one line. */
 export const replaceValue = (block: AssignmentBlock, text: string, from = 0, to = block.value.length): TextEdit =>

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { fixUnits, lintReport, lintUnits } from './lint.ts'
-import { omissionText } from './omission-text.ts'
+import { describeOmittedFindings } from './omission-text.ts'
 
 const warnings = 'Nope=1\n'.repeat(500)
 const file = { path: 'x.service', text: `[Service]\n${warnings}ExecStart=/bin/true\nRestart=on-fail\n` }
@@ -63,4 +63,4 @@ it.each([
     'it is bad',
     '1 more finding is not shown: 1 error; not everything was checked: it is bad',
   ],
-])('%j and %s in words', (counts, why, text) => expect(omissionText({ path: 'x', counts, why })).toBe(text))
+])('%j and %s in words', (counts, why, text) => expect(describeOmittedFindings({ path: 'x', counts, why })).toBe(text))

@@ -1,9 +1,9 @@
 /** The three kinds of lint rules: for one file, for one unit, and for all units. */
-import type { LintContext, RuleFinding, SetFinding } from './finding.ts'
+import type { CrossUnitFinding, LintContext, RuleFinding } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
 
 /** All units among the files. */
-export type LintedSet = {
+export type LintedUnitSet = {
   readonly units: readonly LintedUnit[]
   readonly files: readonly LintedFile[]
   /** Names of units with a main file. */
@@ -15,7 +15,7 @@ export type LintRules = {
   /** Each checks one file; `unit` is the unit that the file belongs to. */
   readonly file?: readonly ((file: LintedFile, unit: LintedUnit, context: LintContext) => Iterable<RuleFinding>)[]
   /** Each checks one unit with its drop-ins applied; `set` gives access to the other units. */
-  readonly unit?: readonly ((unit: LintedUnit, context: LintContext, set: LintedSet) => Iterable<RuleFinding>)[]
+  readonly unit?: readonly ((unit: LintedUnit, context: LintContext, set: LintedUnitSet) => Iterable<RuleFinding>)[]
   /** Each checks all files together. */
-  readonly set?: readonly ((set: LintedSet, context: LintContext) => Iterable<SetFinding>)[]
+  readonly set?: readonly ((set: LintedUnitSet, context: LintContext) => Iterable<CrossUnitFinding>)[]
 }

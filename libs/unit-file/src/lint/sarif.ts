@@ -1,8 +1,8 @@
 /** Findings as a log in SARIF 2.1.0 (OASIS), which code hosts and editors show beside the lines. */
 import { lintCatalogue, quadletCatalogue } from './catalogue.ts'
-import type { LintOmission } from './collector.ts'
+import type { OmittedFindings } from './collector.ts'
 import type { LintFinding, LintRange } from './finding.ts'
-import { omissionText } from './omission-text.ts'
+import { describeOmittedFindings } from './omission-text.ts'
 
 /** The tool that is named in the log. */
 export type SarifTool = { readonly name: string; readonly version: string }
@@ -15,7 +15,7 @@ export type SarifTool = { readonly name: string; readonly version: string }
 export const sarifLog = (
   findings: readonly LintFinding[],
   tool: SarifTool,
-  omissions: readonly LintOmission[] = [],
+  omissions: readonly OmittedFindings[] = [],
 ) => ({
   $schema: 'https://json.schemastore.org/sarif-2.1.0.json',
   version: '2.1.0',
@@ -38,11 +38,11 @@ export const sarifLog = (
   ],
 })
 
-const invocationOf = (omissions: readonly LintOmission[]) => ({
+const invocationOf = (omissions: readonly OmittedFindings[]) => ({
   executionSuccessful: true,
   toolExecutionNotifications: omissions.map((omission) => ({
     level: 'warning',
-    message: { text: omissionText(omission) },
+    message: { text: describeOmittedFindings(omission) },
     locations: [{ physicalLocation: { artifactLocation: { uri: uriOf(omission.path) } } }],
   })),
 })

@@ -4,31 +4,40 @@ import { escapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { evaluateUnit } from '../systemd/evaluate-unit.ts'
-import { typeSectionOf } from '../systemd/read-systemd.ts'
+import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
-import type { UnitRefusal } from '../values/unit-message.ts'
+import type { BadUnitSettingKind } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
 import {
-  assignmentsOf,
-  filesOf,
+  effectiveAssignments,
+  effectiveValue,
   installTargetsOf,
-  isEnabled,
+  isSettingTrue,
   type LintedUnit,
   lastAssignment,
-  lastHeader,
+  lastSectionHeader,
+  mainFileAndDropIns,
   sectionRange,
   serviceTypeOf,
-  settingOf,
 } from './linted-unit.ts'
-import { atValue, fix, insertBelow, keyRange, removeBlock, replaceValue, startOfFile, textRange } from './ranges.ts'
+import {
+  blockTextRange,
+  createFix,
+  insertBelow,
+  keyRange,
+  removeBlock,
+  replaceValue,
+  startOfFile,
+  valueLocation,
+} from './ranges.ts'
 import type { LintRules } from './rule.ts'
 import { findSpecifiers } from './specifiers.ts'
 
 /** The finding for a unit that systemd refuses. It points at the first of `keys` that is set, or at the section. */
 type Verdict = readonly [id: LintId, keys: readonly string[], message: string, remedy: string]
 
-function verdictOn(unit: LintedUnit, refusal: UnitRefusal): Verdict {
+function verdictOn(unit: LintedUnit, refusal: BadUnitSettingKind): Verdict {
   const { name, type } = unit
   switch (refusal) {
     case 'no-command':
@@ -36,12 +45,12 @@ function verdictOn(unit: LintedUnit, refusal: UnitRefusal): Verdict {
     case 'no-effect':
       return ['UF040', ['Type'], `${name} has no command to start, and is refused`, 'add ExecStart=']
     case 'several-start-commands': {
-      const { length } = assignmentsOf(unit, 'Service', 'ExecStart')
+      const { length } = effectiveAssignments(unit, 'Service', 'ExecStart')
       const message = `there are ${length} ExecStart= and the service is not Type=oneshot: it is refused`
       return ['UF041', ['ExecStart'], message, 'write Type=oneshot, or an empty ExecStart= above the one that counts']
     }
     case 'oneshot-restarts': {
-      const message = `Restart=${settingOf(unit, 'Service', 'Restart')} and Type=oneshot exclude each other`
+      const message = `Restart=${effectiveValue(unit, 'Service', 'Restart')} and Type=oneshot exclude each other`
       return ['UF061', ['Restart'], message, 'write Restart=on-failure']
     }
     case 'oneshot-exit-type':
@@ -73,7 +82,7 @@ function verdictOn(unit: LintedUnit, refusal: UnitRefusal): Verdict {
         : ['UF101', [], `${name} watches no path, and is refused`, 'add PathExists=, PathChanged= or another Path…=']
     case 'other-path': {
       const key = type === 'swap' ? 'What' : 'Where'
-      const path = settingOf(unit, typeSectionOf(type), key) ?? ''
+      const path = effectiveValue(unit, typeSpecificSectionName(type), key) ?? ''
       const escaped = escapePath(path)
       const newName = escaped.ok ? `${escaped.value}.${type}` : 'its escaped path (systemd-escape --path)'
       const message = `${key}=${path} is not the path that the name ${name} stands for`
@@ -95,23 +104,23 @@ function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
   // A parse error that stopped loading is reported by another rule.
   if (refusal === undefined) return
   const [id, keys, message, remedy] = verdictOn(unit, refusal)
-  const section = typeSectionOf(unit.type)
+  const section = typeSpecificSectionName(unit.type)
   const blamed = keys.map((key) => lastAssignment(unit, section, key)).find((found) => found !== undefined)
   yield {
     id,
-    range: blamed === undefined ? sectionRange(main, section) : textRange(blamed.block),
+    range: blamed === undefined ? sectionRange(main, section) : blockTextRange(blamed.block),
     message,
     remedy,
     path: blamed?.path,
     fix:
       refusal === 'oneshot-restarts' && blamed !== undefined
-        ? fix('write Restart=on-failure', replaceValue(blamed.block, 'on-failure'))
+        ? createFix('write Restart=on-failure', replaceValue(blamed.block, 'on-failure'))
         : undefined,
   }
 }
 
 const secondsOf = (unit: LintedUnit, section: string, keys: readonly string[], byDefault: number): number => {
-  const found = keys.map((key) => settingOf(unit, section, key)).find((value) => value !== undefined)
+  const found = keys.map((key) => effectiveValue(unit, section, key)).find((value) => value !== undefined)
   const span = found === undefined ? undefined : parseTimeSpan(found)
   if (span === undefined) return byDefault
   return span === 'infinity' ? Number.POSITIVE_INFINITY : Number(span) / 1_000_000
@@ -122,7 +131,7 @@ function startLimit(unit: LintedUnit): { readonly seconds: number; readonly burs
   const keys = ['StartLimitIntervalSec', 'StartLimitInterval']
   const seconds = secondsOf(unit, 'Unit', keys, secondsOf(unit, 'Service', keys, 10))
   const burst = parseUnsigned(
-    settingOf(unit, 'Unit', 'StartLimitBurst') ?? settingOf(unit, 'Service', 'StartLimitBurst') ?? '5',
+    effectiveValue(unit, 'Unit', 'StartLimitBurst') ?? effectiveValue(unit, 'Service', 'StartLimitBurst') ?? '5',
   )
   return { seconds, burst: burst.ok ? burst.value : 5 }
 }
@@ -137,7 +146,7 @@ function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (isOff && delay < 1 && restart.value === 'always') {
     yield {
       id: 'UF066',
-      ...atValue(restart),
+      ...valueLocation(restart),
       message: `nothing stops Restart=always: the start limit is switched off, and RestartSec= is ${delay} s`,
       remedy: 'write RestartSec=5, or leave the start limit on',
     }
@@ -146,7 +155,7 @@ function* restarts(unit: LintedUnit): Iterable<RuleFinding> {
   if (isOff || written === undefined || delay * burst <= seconds) return
   yield {
     id: 'UF068',
-    ...atValue(written),
+    ...valueLocation(written),
     message: `the start limit never applies: ${burst} starts ${delay} s apart take longer than its ${seconds} s`,
     remedy: `leave it if the service should be tried for ever; otherwise write StartLimitIntervalSec=${Math.ceil(delay * burst * 2)} in [Unit]`,
   }
@@ -157,21 +166,21 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   if (unit.type !== 'service' || main === undefined) return
   const type = serviceTypeOf(unit)
   const given = lastAssignment(unit, 'Service', 'Type')
-  if (type === 'forking' && given !== undefined && settingOf(unit, 'Service', 'PIDFile') === undefined) {
+  if (type === 'forking' && given !== undefined && effectiveValue(unit, 'Service', 'PIDFile') === undefined) {
     // A script that starts daemons and exits has no main process.
     const isScript =
-      isEnabled(unit, 'Service', 'RemainAfterExit', false) || !isEnabled(unit, 'Service', 'GuessMainPID', true)
+      isSettingTrue(unit, 'Service', 'RemainAfterExit', false) || !isSettingTrue(unit, 'Service', 'GuessMainPID', true)
     yield {
       id: 'UF062',
-      ...atValue(given),
+      ...valueLocation(given),
       message: 'Type=forking without PIDFile=: systemd can only guess which process is the main one',
       remedy: 'add PIDFile=, or let the program stay in the foreground with Type=notify or simple',
       severity: isScript ? 'info' : undefined,
     }
   }
-  const [start] = assignmentsOf(unit, 'Service', 'ExecStart')
+  const [start] = effectiveAssignments(unit, 'Service', 'ExecStart')
   if (start === undefined) return
-  const restart = settingOf(unit, 'Service', 'Restart')
+  const restart = effectiveValue(unit, 'Service', 'Restart')
   if (type !== 'oneshot' && (restart === undefined || restart === 'no')) {
     yield {
       id: 'UF067',
@@ -197,9 +206,9 @@ function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): It
     const isMoved = section === 'Service' && option.replacedBy?.endsWith(' in [Unit]') === true
     if (!isMoved) continue
     const instead = option.replacedBy.slice(0, -' in [Unit]'.length)
-    const file = filesOf(unit).find((candidate) => candidate.path === path)
-    const header = lastHeader(file, 'Unit')
-    const isSet = settingOf(unit, 'Unit', instead) !== undefined
+    const file = mainFileAndDropIns(unit).find((candidate) => candidate.path === path)
+    const header = lastSectionHeader(file, 'Unit')
+    const isSet = effectiveValue(unit, 'Unit', instead) !== undefined
     yield {
       id: 'UF065',
       range: keyRange(block),
@@ -210,7 +219,7 @@ function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): It
         // The start limit keys have been in [Unit] since systemd 230.
         header === undefined || isSet || systemdVersion < 230
           ? undefined
-          : fix(`move it to [Unit]`, removeBlock(block), insertBelow(header, `${instead}=${value}`)),
+          : createFix(`move it to [Unit]`, removeBlock(block), insertBelow(header, `${instead}=${value}`)),
     }
   }
 }
@@ -220,7 +229,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   if (install !== undefined) {
     yield {
       id: 'UF070',
-      range: textRange(install.block),
+      range: blockTextRange(install.block),
       path: install.path,
       message: `fleet ignores [Install]: ${install.key}= has no effect in a cluster`,
       remedy: 'keep it for systemctl enable; in a cluster, start the unit with fleetctl start',
@@ -239,7 +248,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
       counts(block),
   )
   // A socket passes each connection to an instance whose name does not matter.
-  const isPerConnection = /^(?:socket|fd)$/.test(settingOf(unit, 'Service', 'StandardInput') ?? '')
+  const isPerConnection = /^(?:socket|fd)$/.test(effectiveValue(unit, 'Service', 'StandardInput') ?? '')
   if (!usesInstance && !isPerConnection) {
     yield {
       id: 'UF071',
@@ -252,10 +261,10 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   }
   const wanted = lastAssignment(unit, 'Install', 'WantedBy') ?? lastAssignment(unit, 'Install', 'RequiredBy')
   const isPlain = installTargetsOf(unit).some((name) => !name.includes('@'))
-  if (wanted === undefined || !isPlain || settingOf(unit, 'Install', 'DefaultInstance') !== undefined) return
+  if (wanted === undefined || !isPlain || effectiveValue(unit, 'Install', 'DefaultInstance') !== undefined) return
   yield {
     id: 'UF071',
-    ...atValue(wanted),
+    ...valueLocation(wanted),
     message: `systemctl enable ${unit.name} fails: there is no instance to enable`,
     remedy: `add DefaultInstance=, or enable ${parts.prefix}@INSTANCE.${parts.type}`,
     // Only a note, because instances are usually enabled by name.
@@ -265,16 +274,16 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
 
 function* timers(unit: LintedUnit): Iterable<RuleFinding> {
   const persistent = lastAssignment(unit, 'Timer', 'Persistent')
-  if (persistent === undefined || !isEnabled(unit, 'Timer', 'Persistent', false)) return
-  if (assignmentsOf(unit, 'Timer', 'OnCalendar').length > 0) return
+  if (persistent === undefined || !isSettingTrue(unit, 'Timer', 'Persistent', false)) return
+  if (effectiveAssignments(unit, 'Timer', 'OnCalendar').length > 0) return
   // A timer without any trigger gets a more severe finding elsewhere.
   if (!unit.assignments.some(({ section, key }) => section === 'Timer' && /^On/.test(key))) return
   yield {
     id: 'UF104',
-    ...atValue(persistent),
+    ...valueLocation(persistent),
     message: 'Persistent= only applies to OnCalendar=, and there is none',
     remedy: 'leave it out, or use OnCalendar=',
-    fix: fix('remove Persistent=', removeBlock(persistent.block)),
+    fix: createFix('remove Persistent=', removeBlock(persistent.block)),
   }
 }
 

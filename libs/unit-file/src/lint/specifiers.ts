@@ -21,7 +21,7 @@ export function findSpecifiers(text: string): readonly SpecifierMatch[] {
 export const knownSpecifiers: ReadonlySet<string> = new Set('aAbBCdEfgGhHiIjJlLmMnNopPqsStTuUvVwWyYcrR')
 
 /** The systemd version that introduced each specifier newer than 229. docs/rules/unit-files.md §6. */
-export const specifiersSince: ReadonlyMap<string, number> = new Map(
+export const specifierMinVersions: ReadonlyMap<string, number> = new Map(
   Object.entries({ SCL: 236, jJTVE: 239, gG: 240, aowBWl: 246, AM: 249, qd: 250, yY: 251, D: 255 }).flatMap(
     ([letters, version]) => Array.from(letters, (letter) => [letter, version] as const),
   ),

@@ -1,6 +1,6 @@
 /** Lint rules for file syntax: UF001 to UF020. */
 
-import { type TextProblem, textProblems, truncateForMessage } from '../fleet/text-problems.ts'
+import { findSyntaxProblems, type SyntaxProblem, truncateForMessage } from '../fleet/text-problems.ts'
 import { unitTypes } from '../names/unit-name.ts'
 import { byteLength, isValidUtf8, validUtf8Length } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-options.ts'
@@ -8,20 +8,22 @@ import {
   type AssignmentBlock,
   endsInBackslash,
   type HeaderBlock,
+  type InvalidLineBlock,
   isComment,
-  type JunkBlock,
   type PhysicalLine,
-  stripText,
+  stripWhitespace,
   type UnitFileBlock,
 } from '../syntax/source.ts'
-import { sectionsOf } from '../systemd/read-systemd.ts'
+import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
-import { isNewerKey, keySince } from './keys-since.ts'
-import { isValidValue, type LintedFile, type LintedUnit, lastHeader } from './linted-unit.ts'
+import { isKeyNewerThan252, versionIntroducingKey } from './keys-since.ts'
+import { isValidValue, type LintedFile, type LintedUnit, lastSectionHeader } from './linted-unit.ts'
 import { nameOfCharacter } from './lookalike-rules.ts'
 import {
-  fix,
+  blockTextRange,
+  createFix,
+  createReplacementFix,
   insertBelow,
   keyRange,
   lineRange,
@@ -30,16 +32,14 @@ import {
   replaceRange,
   replaceValue,
   startOfFile,
-  textRange,
   valueRange,
-  writeFix,
 } from './ranges.ts'
 import type { LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
-const allSections: ReadonlySet<string> = new Set(unitTypes.flatMap((type) => [...sectionsOf(type)]))
+const allSections: ReadonlySet<string> = new Set(unitTypes.flatMap((type) => [...sectionsForUnitType(type)]))
 
-const idOfProblem: Readonly<Record<TextProblem['kind'], LintId>> = {
+const idOfProblem: Readonly<Record<SyntaxProblem['kind'], LintId>> = {
   'no-unit': 'UF001',
   'broken-header': 'UF002',
   'swallowed-header': 'UF002',
@@ -55,7 +55,7 @@ const idOfProblem: Readonly<Record<TextProblem['kind'], LintId>> = {
 
 /** The errors and warnings of `fleetctl submit`, with the same messages plus a position and a fix. */
 function* asSubmitted(file: LintedFile): Iterable<RuleFinding> {
-  for (const problem of textProblems(file.source)) {
+  for (const problem of findSyntaxProblems(file.source)) {
     const { kind, severity, message, remedy } = problem
     // A drop-in need not be a complete unit.
     if (kind === 'no-unit' && file.role === 'drop-in') continue
@@ -70,7 +70,7 @@ function* asSubmitted(file: LintedFile): Iterable<RuleFinding> {
   }
 }
 
-function rangeOf({ kind, block, line }: TextProblem): LintRange {
+function rangeOf({ kind, block, line }: SyntaxProblem): LintRange {
   if (block === undefined) return startOfFile
   const index = line - block.line
   if (kind === 'misplaced-requirement' && block.kind === 'assignment') return keyRange(block)
@@ -81,17 +81,18 @@ function rangeOf({ kind, block, line }: TextProblem): LintRange {
   }
   const isLine =
     /^swallowed/.test(kind) || block.kind === 'comment' || block.kind === 'blank' || block.kind === 'overlong'
-  return isLine ? lineRange(block, index) : textRange(block)
+  return isLine ? lineRange(block, index) : blockTextRange(block)
 }
 
 /** A fix that removes the backslash at the end of a block's line, with the blanks before it. */
 function removeBackslash(block: UnitFileBlock, index: number): LintFix {
   const kept = block.lines[index]?.text.replace(/[ \t]*\\ ?$/, '') ?? ''
-  return fix('remove the backslash', replaceRange(lineRange(block, index, kept.length), ''))
+  return createFix('remove the backslash', replaceRange(lineRange(block, index, kept.length), ''))
 }
 
-function fixOf({ kind, block, line }: TextProblem, file: LintedFile): LintFix | undefined {
-  if (kind === 'misspelt-section' && block?.kind === 'header') return writeFix(textRange(block), '[X-Fleet]')
+function fixOf({ kind, block, line }: SyntaxProblem, file: LintedFile): LintFix | undefined {
+  if (kind === 'misspelt-section' && block?.kind === 'header')
+    return createReplacementFix(blockTextRange(block), '[X-Fleet]')
   if (kind === 'misplaced-requirement' && block?.kind === 'assignment') return movedTo('X-Fleet', block, file)
   if (block?.kind !== 'junk' && block?.kind !== 'assignment') return undefined
   if (kind === 'swallowed-header' || kind === 'swallowed-key') {
@@ -99,36 +100,41 @@ function fixOf({ kind, block, line }: TextProblem, file: LintedFile): LintFix | 
     return removeBackslash(block, open)
   }
   if (block.kind !== 'junk') return undefined
-  if (kind === 'broken-header') return wholeHeader(block, sectionsOf(file.type))
+  if (kind === 'broken-header') return wholeHeader(block, sectionsForUnitType(file.type))
   const [, key, value = ''] = /^([A-Za-z]+)[ \t]*:[ \t]*(.*)$/s.exec(block.text) ?? []
   if (kind !== 'no-equals-sign' || key === undefined || knownOption(block.section ?? '', key) === undefined)
     return undefined
-  return fix(`write ${key}=`, replaceRange(textRange(block), `${key}=${value}`))
+  return createFix(`write ${key}=`, replaceRange(blockTextRange(block), `${key}=${value}`))
 }
 
-function wholeHeader(block: JunkBlock, own: ReadonlySet<string>): LintFix | undefined {
+function wholeHeader(block: InvalidLineBlock, own: ReadonlySet<string>): LintFix | undefined {
   const [, closed, comment] = /^(\[[^[\]]+\])[ \t]*([#;].*)$/.exec(block.text) ?? []
   if (closed !== undefined && comment !== undefined) {
-    return fix('put the comment on a line of its own', replaceRange(textRange(block), `${comment}\n${closed}`))
+    return createFix(
+      'put the comment on a line of its own',
+      replaceRange(blockTextRange(block), `${comment}\n${closed}`),
+    )
   }
   const name = /^\[([A-Za-z-]+)$/.exec(block.text)?.[1]
-  return own.has(name ?? '') || name === 'X-Fleet' ? writeFix(textRange(block), `[${name}]`) : undefined
+  return own.has(name ?? '') || name === 'X-Fleet'
+    ? createReplacementFix(blockTextRange(block), `[${name}]`)
+    : undefined
 }
 
 /** A fix that moves an assignment below the last header of `section`, if the file has that section. */
 function movedTo(section: string, block: AssignmentBlock, file: LintedFile): LintFix | undefined {
-  const header = lastHeader(file, section)
+  const header = lastSectionHeader(file, section)
   if (header === undefined) return undefined
   const lines = block.lines.map(({ text }) => text).join('\n')
-  return fix(`move it to [${section}]`, removeBlock(block), insertBelow(header, lines))
+  return createFix(`move it to [${section}]`, removeBlock(block), insertBelow(header, lines))
 }
 
 function* headers({ source, type }: LintedFile): Iterable<RuleFinding> {
-  const own = sectionsOf(type)
+  const own = sectionsForUnitType(type)
   for (const block of source.blocks) {
     if (block.kind !== 'header' || own.has(block.name) || block.name.startsWith('X-')) continue
     const { name } = block
-    const range = textRange(block)
+    const range = blockTextRange(block)
     const allowed = `[${[...own].join('], [')}]`
     if (/[\0-\x1f"'\\\x7f]/.test(name)) {
       const message = `the section header ${block.text} holds quotes, backslashes or control characters`
@@ -146,7 +152,7 @@ function* headers({ source, type }: LintedFile): Iterable<RuleFinding> {
       const header = nearest && `[${nearest}]`
       const message = `section [${name}] is not known, and everything in it is ignored`
       const remedy = `write ${header ?? `one of ${allowed}`}, or [X-${name}] for what other programs read`
-      yield { id: 'UF006', range, message, remedy, fix: writeFix(range, header) }
+      yield { id: 'UF006', range, message, remedy, fix: createReplacementFix(range, header) }
     }
   }
 }
@@ -174,12 +180,12 @@ const suggestionsMax = 500
 function* unknownKeys(file: LintedFile, _unit: LintedUnit, context: LintContext): Iterable<RuleFinding> {
   const { systemdVersion = 252 } = context
   let suggestions = 0
-  const own = sectionsOf(file.type)
+  const own = sectionsForUnitType(file.type)
   for (const block of file.source.blocks) {
     if (block.kind !== 'assignment' || block.section === undefined || !own.has(block.section)) continue
     const { section, key } = block
     if (key.startsWith('X-')) continue
-    const since = keySince(section, key)
+    const since = versionIntroducingKey(section, key)
     if (since !== undefined && since > systemdVersion) {
       yield {
         id: 'UF010',
@@ -193,9 +199,9 @@ function* unknownKeys(file: LintedFile, _unit: LintedUnit, context: LintContext)
         range: keyRange(block),
         message: `${key}= was removed from systemd, and has no effect`,
         remedy: 'leave it out',
-        fix: fix(`remove ${key}=`, removeBlock(block)),
+        fix: createFix(`remove ${key}=`, removeBlock(block)),
       }
-    } else if (!isNewerKey(section, key) && knownOption(section, key) === undefined) {
+    } else if (!isKeyNewerThan252(section, key) && knownOption(section, key) === undefined) {
       const isSuggested = suggestions++ < suggestionsMax
       yield unknownKey(file, block, isSuggested ? (knownOptions.get(section)?.keys() ?? []) : [])
     }
@@ -206,7 +212,7 @@ function unknownKey(file: LintedFile, block: AssignmentBlock, likely: Iterable<s
   const { section, key } = block
   const range = keyRange(block)
   const message = `${key}= is not known in [${section}] and is ignored`
-  const home = [...sectionsOf(file.type)].find((other) => knownOption(other, key) !== undefined)
+  const home = [...sectionsForUnitType(file.type)].find((other) => knownOption(other, key) !== undefined)
   if (home !== undefined) {
     const remedy = `move it to [${home}]`
     return { id: 'UF009', range, message: `${message} there`, remedy, fix: movedTo(home, block, file) }
@@ -216,7 +222,7 @@ function unknownKey(file: LintedFile, block: AssignmentBlock, likely: Iterable<s
     const remedy = `it belongs to [${foreign.join('] or [')}] of another type of unit; leave it out here`
     return { id: 'UF008', range, message, remedy }
   }
-  const repair = writeFix(range, suggestWord(key, likely), '=')
+  const repair = createReplacementFix(range, suggestWord(key, likely), '=')
   const remedy = repair?.title ?? `leave it out, or write X-${key}= for what other programs read`
   return { id: 'UF008', range, message, remedy, fix: repair }
 }
@@ -237,7 +243,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         range: lineRange(block, last, spaced.index),
         message: 'a backslash before spaces does not continue the line: it stays in the value',
         remedy: isContinued ? 'remove the spaces behind it' : 'remove the backslash',
-        fix: fix(
+        fix: createFix(
           isContinued ? 'remove the spaces' : 'remove the backslash',
           replaceRange(lineRange(block, last, from), ''),
         ),
@@ -249,7 +255,10 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         range: lineRange(block, last, text.length - 1),
         message: 'the file ends where a continued line should go on',
         remedy: 'remove the backslash at the end',
-        fix: fix('remove the backslash', replaceRange(lineRange(block, last, text.slice(0, -1).trimEnd().length), '')),
+        fix: createFix(
+          'remove the backslash',
+          replaceRange(lineRange(block, last, text.slice(0, -1).trimEnd().length), ''),
+        ),
       }
     }
     yield* commentInside(block)
@@ -263,7 +272,7 @@ const looksLikeContinuation = (block: UnitFileBlock | undefined): boolean =>
     /^[ \t]/.test(block.lines[0]?.text ?? '') &&
     knownOption(block.section ?? '', block.key) === undefined)
 
-function* commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Iterable<RuleFinding> {
+function* commentInside(block: AssignmentBlock | InvalidLineBlock | HeaderBlock): Iterable<RuleFinding> {
   const first = block.lines.findIndex(({ text }, index) => index > 0 && isComment(text))
   if (first === -1) return
   const comments = block.lines.filter(({ text }, index) => index > 0 && isComment(text))
@@ -276,7 +285,7 @@ function* commentInside(block: AssignmentBlock | JunkBlock | HeaderBlock): Itera
     range: lineRange(block, first),
     message: 'a comment stands inside a continued value: fleet 1.0 refuses that, or reads it as part of the value',
     remedy,
-    fix: fix(remedy, replaceRange(range, `${above.join('')}${rest.join('\n')}`)),
+    fix: createFix(remedy, replaceRange(range, `${above.join('')}${rest.join('\n')}`)),
   }
 }
 
@@ -296,7 +305,7 @@ function* swallowingComment(block: UnitFileBlock, next: UnitFileBlock | undefine
   }
 }
 
-const isHarmless = (text: string): boolean => isComment(text) || stripText(text) === ''
+const isHarmless = (text: string): boolean => isComment(text) || stripWhitespace(text) === ''
 
 const strangeSpace = /^[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+/
 const strangeSpaceAtEnd = /[\u000b\u000c\u0085\u00a0\u1680\u2000-\u200b\u2028\u2029\u202f\u205f\u3000\ufeff]+$/
@@ -306,7 +315,7 @@ function* strangeCharacters({ source }: LintedFile): Iterable<RuleFinding> {
   const strayRun = (line: number, from: number, run: string, side: string): RuleFinding => {
     const range = rangeOnLine(line, from, from + run.length)
     const message = `${nameOfCharacter(run.charAt(0))} stands ${side} the text`
-    return { id: 'UF018', range, message, remedy, fix: fix('remove it', replaceRange(range, '')) }
+    return { id: 'UF018', range, message, remedy, fix: createFix('remove it', replaceRange(range, '')) }
   }
   for (const block of source.blocks) {
     for (const [index, { text, end }] of block.lines.entries()) {
@@ -345,7 +354,7 @@ function* valueStyle({ assignments }: LintedFile): Iterable<RuleFinding> {
       range: valueRange(block),
       message: `the quotes are part of the value of ${key}=`,
       remedy: 'leave the quotes out',
-      fix: value.length < 3 ? undefined : fix('drop the quotes', replaceValue(block, value.slice(1, -1).trim())),
+      fix: value.length < 3 ? undefined : createFix('drop the quotes', replaceValue(block, value.slice(1, -1).trim())),
     }
   }
 }
@@ -367,7 +376,7 @@ function* repeatedKeys({ assignments }: LintedFile, unit: LintedUnit): Iterable<
       range: keyRange(before.block),
       message: `${key}=${truncateForMessage(before.value)} has no effect: line ${block.line} sets ${key}= again`,
       remedy: 'keep the last one only',
-      fix: fix('remove the earlier one', removeBlock(before.block)),
+      fix: createFix('remove the earlier one', removeBlock(before.block)),
     }
   }
 }

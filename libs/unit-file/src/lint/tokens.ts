@@ -1,6 +1,6 @@
 /** Splits a value into words, each with its unquoted text, raw text and position. */
 import type { AssignmentBlock } from '../syntax/source.ts'
-import { firstWord, relaxedWords, skipSeparators, type WordSyntax } from '../syntax/words.ts'
+import { extractFirstWord, relaxedEscapeWordSyntax, skipSeparators, type WordSyntax } from '../syntax/words.ts'
 import type { LintRange } from './finding.ts'
 import { valueRange } from './ranges.ts'
 
@@ -24,7 +24,7 @@ export function tokenizeValue(block: AssignmentBlock, syntax: WordSyntax, start 
   const { value } = block
   const words: WordToken[] = []
   for (let from = skipSeparators(value, start); ; ) {
-    const next = firstWord(value, from, syntax)
+    const next = extractFirstWord(value, from, syntax)
     if (!next.ok || next.value === undefined) return words
     let to = next.value.rest
     while (to > from && ' \t\n\r'.includes(value[to - 1] ?? '')) to -= 1
@@ -57,7 +57,7 @@ export function tokenizeExec(block: AssignmentBlock): readonly CommandTokens[] {
     const args = prefixes.includes('@') ? rest.slice(1) : rest
     commands.push({ program: first.word.slice(prefixes.length), prefixes, first, args })
   }
-  for (const word of tokenizeValue(block, relaxedWords)) {
+  for (const word of tokenizeValue(block, relaxedEscapeWordSyntax)) {
     if (word.raw === ';') close()
     else words.push(word)
   }

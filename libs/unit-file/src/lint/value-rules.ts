@@ -1,22 +1,22 @@
 /** Lint rules for values: UF021 to UF037. systemd's own messages come from the value parsers (read-value.ts). */
 
 import type { OptionType } from '../syntax/known-options.ts'
-import { escapedWords, quotedWords } from '../syntax/words.ts'
+import { cEscapedWordSyntax, quotedWordSyntax } from '../syntax/words.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
-import { uncapitalize, type ValueFault, type ValueFinding } from '../values/unit-message.ts'
+import { uncapitalize, type ValueErrorKind, type ValueFinding } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintContext, RuleFinding } from './finding.ts'
-import { isKnownTo } from './keys-since.ts'
+import { isKeyInSystemdVersion } from './keys-since.ts'
 import { type LintedAssignment, type LintedFile, type LintedUnit, parseAssignmentValue } from './linted-unit.ts'
-import { fix, keyRange, replaceValue, valueRange, writeFix } from './ranges.ts'
+import { createFix, createReplacementFix, keyRange, replaceValue, valueRange } from './ranges.ts'
 import type { LintRules } from './rule.ts'
-import { findSpecifiers, knownSpecifiers, specifiersSince } from './specifiers.ts'
+import { findSpecifiers, knownSpecifiers, specifierMinVersions } from './specifiers.ts'
 import { suggestWord } from './suggest-word.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
 import { allowedValuesOf, capabilityNames } from './value-words.ts'
 
 /** The lint IDs of value errors that are reported the same way for every type of value. */
-const idOfKind: Readonly<Partial<Record<ValueFault, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
+const idOfKind: Readonly<Partial<Record<ValueErrorKind, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
 
 /** The finding for an invalid value of each type. The default is UF025. */
 const idOfType = (type: OptionType): LintId => idsByType.find(([types]) => types.test(type))?.[1] ?? 'UF025'
@@ -66,7 +66,7 @@ function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFi
   const from = part === undefined || part === '' ? -1 : value.indexOf(part)
   const range = from === -1 || part === undefined ? valueRange(block) : valueRange(block, from, from + part.length)
   const better = betterValue(id, assignment)
-  const repair = better === undefined ? undefined : fix(`write ${key}=${better}`, replaceValue(block, better))
+  const repair = better === undefined ? undefined : createFix(`write ${key}=${better}`, replaceValue(block, better))
   const [message, remedy] = wordsFor(id, assignment, uncapitalize(text))
   return { id, range, message, remedy: (id !== 'UF021' && repair?.title) || remedy, fix: repair }
 }
@@ -186,7 +186,7 @@ function* suspiciousTimes({ assignments }: LintedFile): Iterable<RuleFinding> {
         range: valueRange(block),
         message: `“M” is months: ${key}=${value} is ${time / 86_400_000_000n} days`,
         remedy: `write ${key}=${minutes}, or “month” for months`,
-        fix: fix(`write ${key}=${minutes}`, replaceValue(block, minutes)),
+        fix: createFix(`write ${key}=${minutes}`, replaceValue(block, minutes)),
       }
       continue
     }
@@ -207,7 +207,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
     if (!option.specifiers && section !== 'Install') continue
     for (const { letter, from } of findSpecifiers(value)) {
       const range = valueRange(block, from, from + 2)
-      const since = specifiersSince.get(letter)
+      const since = specifierMinVersions.get(letter)
       if (since !== undefined && since > systemdVersion) {
         yield {
           id: 'UF111',
@@ -221,7 +221,7 @@ function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 
           range,
           message: `there is no specifier %${letter}: ${option.type === 'command' ? 'the unit is refused' : `${key}= is ignored`}`,
           remedy: `write %%${letter} where a percent sign is meant`,
-          fix: writeFix(range, `%%${letter}`),
+          fix: createReplacementFix(range, `%%${letter}`),
         }
       } else if ('crR'.includes(letter)) {
         yield {
@@ -269,11 +269,11 @@ function* environments({ assignments }: LintedFile): Iterable<RuleFinding> {
         range: valueRange(block),
         message: `EnvironmentFile=${value} is one path with a blank in it`,
         remedy: 'write one EnvironmentFile= for each file',
-        fix: fix('write one line each', replaceValue(block, paths.join(`\n${key}=`))),
+        fix: createFix('write one line each', replaceValue(block, paths.join(`\n${key}=`))),
       }
     }
     if (key !== 'Environment') continue
-    for (const word of tokenizeValue(block, escapedWords)) {
+    for (const word of tokenizeValue(block, cEscapedWordSyntax)) {
       const [, name, secret] = /^([A-Za-z_]\w*)=(.+)$/s.exec(word.word) ?? []
       if (name === undefined || secret === undefined || !isSecretName(name) || /^[/%@$]|^file:/.test(secret)) continue
       yield {
@@ -293,7 +293,7 @@ const isSecretName = (name: string): boolean =>
 function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
   for (const { block, key, option } of assignments) {
     if (option.type !== 'capabilities') continue
-    for (const placed of tokenizeValue(block, quotedWords)) {
+    for (const placed of tokenizeValue(block, quotedWordSyntax)) {
       const { word, raw } = placed
       const name = word.replace(/^~/, '').toLowerCase()
       if (name === '' || capabilityNames.has(name) || /^\d{1,2}$/.test(name)) continue
@@ -306,7 +306,7 @@ function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
         range,
         message: `there is no capability ${word.replace(/^~/, '')}: systemd drops it from ${key}= silently`,
         remedy: written === undefined ? 'see capabilities(7) for the names' : `write ${written}`,
-        fix: writeFix(range, written),
+        fix: createReplacementFix(range, written),
       }
     }
   }
@@ -323,7 +323,7 @@ function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: L
       const isSame =
         isKey &&
         !/Weight|Shares/.test(key) &&
-        isKnownTo(systemdVersion, section, replacedBy) &&
+        isKeyInSystemdVersion(systemdVersion, section, replacedBy) &&
         !unit.assignments.some((other) => other.key === replacedBy)
       const isWarned = /^(?:BlockIO|CPUShares|StartupCPUShares|MemoryLimit|Requi\w+Overridable)/.test(key)
       yield {
@@ -331,7 +331,7 @@ function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: L
         range: keyRange(block),
         message: `${key}= is an old name`,
         remedy: isKey ? `write ${replacedBy}=` : `use the ${replacedBy}`,
-        fix: isSame ? writeFix(keyRange(block), replacedBy, '=') : undefined,
+        fix: isSame ? createReplacementFix(keyRange(block), replacedBy, '=') : undefined,
         // systemd silently accepts these as aliases of the new names.
         severity: isWarned ? undefined : 'info',
       }
@@ -343,7 +343,7 @@ function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: L
         range: valueRange(block),
         message: `${key}=${value} is obsolete: systemd takes it as ${instead}`,
         remedy: `write ${key}=${instead}`,
-        fix: writeFix(valueRange(block), instead),
+        fix: createReplacementFix(valueRange(block), instead),
       }
     }
     if (key === 'KillMode' && /^(?:none|process)$/.test(value)) {
@@ -364,7 +364,7 @@ function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: L
         range: valueRange(block),
         message: `PIDFile=${value}: /var/run is the old name of /run`,
         remedy: `write PIDFile=${path}`,
-        fix: writeFix(valueRange(block), path),
+        fix: createReplacementFix(valueRange(block), path),
       }
     }
   }

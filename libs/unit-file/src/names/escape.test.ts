@@ -8,7 +8,7 @@ import {
   goEscapePath,
   goUnescapeName,
   goUnescapePath,
-  pathRemark,
+  pathEscapeProblem,
   unescapeName,
   unescapePath,
 } from './escape.ts'
@@ -66,7 +66,7 @@ describe('escapePath and unescapePath', () => {
     ['/a/../b', 'not-normalized'],
     [`/${'a'.repeat(256)}`, 'too-long'],
     ['//a/.', undefined],
-  ])('remark on %j: %s', (path, remark) => expect(pathRemark(path)).toBe(remark))
+  ])('remark on %j: %s', (path, remark) => expect(pathEscapeProblem(path)).toBe(remark))
 })
 
 describe('as go-systemd does it', () => {

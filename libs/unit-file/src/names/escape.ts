@@ -1,7 +1,7 @@
 /** Escapes text for use in a unit name and back, like `systemd-escape`. docs/rules/unit-files.md §5. */
 import { err, ok, type Result } from '@cluster/prelude'
 import { byteStringOfText, textOfByteString } from '../syntax/byte-text.ts'
-import { isNormalizedPath, isPathLength, simplifyPath } from './path-text.ts'
+import { isNormalizedPath, isPathLengthValid, simplifyPath } from './path-text.ts'
 
 /** Why a text cannot be escaped or unescaped, with a human-readable `message`. */
 export type EscapeError = {
@@ -32,7 +32,7 @@ export function unescapeName(escaped: string): Result<string, EscapeError> {
  * Escapes a path for the name of a device, mount, swap or automount unit: `/dev/sda` becomes `dev-sda`, the root `-`.
  * Redundant slashes and `.` components are dropped; a path with `..` is refused.
  *
- * @see pathRemark for paths that are accepted but do not round-trip
+ * @see pathEscapeProblem for paths that are accepted but do not round-trip
  */
 export function escapePath(path: string): Result<string, EscapeError> {
   const simple = simplifyPath(path)
@@ -44,9 +44,9 @@ export function escapePath(path: string): Result<string, EscapeError> {
 }
 
 /** Why a path cannot be escaped or does not round-trip; undefined for a normalized absolute path. */
-export function pathRemark(path: string): 'empty' | 'too-long' | 'relative' | 'not-normalized' | undefined {
+export function pathEscapeProblem(path: string): 'empty' | 'too-long' | 'relative' | 'not-normalized' | undefined {
   if (path === '') return 'empty'
-  if (!isPathLength(path)) return 'too-long'
+  if (!isPathLengthValid(path)) return 'too-long'
   if (!path.startsWith('/')) return 'relative'
   return escapePath(path).ok ? undefined : 'not-normalized'
 }

@@ -17,10 +17,10 @@ export function simplifyPath(path: string): string {
 
 /** Whether the path has no `.`, `..` or empty components and is within the kernel's length limits. */
 export const isNormalizedPath = (path: string): boolean =>
-  path !== '' && !/(?:^|\/)\.\.?(?:\/|$)|\/\//.test(path) && isPathLength(path)
+  path !== '' && !/(?:^|\/)\.\.?(?:\/|$)|\/\//.test(path) && isPathLengthValid(path)
 
 /** Whether the path and each of its components are within the kernel's length limits. */
-export const isPathLength = (path: string): boolean =>
+export const isPathLengthValid = (path: string): boolean =>
   byteLength(path) <= pathBytesMax && path.split('/').every((part) => byteLength(part) <= componentBytesMax)
 
 /** Everything before the last slash; `/` for an entry of the root directory, `''` if there is no slash. */

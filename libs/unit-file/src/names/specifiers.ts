@@ -39,7 +39,7 @@ export type SpecifierContext = {
 }
 
 /** A placeholder machine with a value for every specifier, for results that do not depend on a real machine. */
-export const anyMachine: SpecifierContext = {
+export const placeholderSpecifierContext: SpecifierContext = {
   scope: 'system',
   architecture: 'x86-64',
   machineId: '0'.repeat(32),

@@ -4,7 +4,7 @@
  *
  * Readers that count bytes work on a `ByteString`. The prelude's `byteStringOf` and `textOf` would lose such bytes.
  */
-import { type ByteString, pureLatin1, utf8SequenceLength } from '@cluster/prelude'
+import { type ByteString, portableLatin1Codec, utf8SequenceLength } from '@cluster/prelude'
 
 const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const encoder = new TextEncoder()
@@ -41,7 +41,8 @@ export const byteStringOfText = (text: string): ByteString =>
   isAscii(text) ? text : byteStringOfBytes(encodeText(text))
 
 /** Converts bytes to a string with one character per byte. */
-export const byteStringOfBytes = (bytes: Uint8Array): ByteString => pureLatin1.latin1Slice(bytes, 0, bytes.length)
+export const byteStringOfBytes = (bytes: Uint8Array): ByteString =>
+  portableLatin1Codec.latin1Slice(bytes, 0, bytes.length)
 
 /** Order of two texts by their bytes, which is not the order of UTF-16. */
 export function compareBytes(one: string, other: string): number {
@@ -54,7 +55,7 @@ export const textOfByteString = (byteString: ByteString): string =>
   isAscii(byteString) ? byteString : decodeByteString(byteString, (byte) => String.fromCharCode(0xdc00 + byte))
 
 /** The text of a byte string as Go converts runes: each byte that is not UTF-8 becomes U+FFFD. */
-export const replacedTextOfByteString = (byteString: ByteString): string =>
+export const decodeByteStringLossy = (byteString: ByteString): string =>
   isAscii(byteString) ? byteString : decodeByteString(byteString, () => '\ufffd')
 
 /** The characters that systemd's `utf8_is_valid` rejects: bytes that are not UTF-8, surrogates, the 66 non-characters. */

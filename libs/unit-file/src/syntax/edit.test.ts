@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { UnitFileError } from '../errors.ts'
-import { addValue, literalValue, removeValue, setValue } from './edit.ts'
+import { addValue, escapeLiteralValue, removeValue, setValue } from './edit.ts'
 import { parseUnitFile, renderUnitFile, type UnitFile } from './source.ts'
 
 const set = (source: string, section: string, key: string, value: string): string =>
@@ -85,7 +85,7 @@ it('removeValue leaves comments, joins blank runs, and does nothing where there 
 it('edits compose', () => {
   let file = parseUnitFile('[Service]\nExecStart=/bin/a\n')
   file = setValue(file, 'Service', 'Restart', 'always')
-  file = addValue(file, 'Service', 'Environment', literalValue('Service', 'Environment', 'WHO=a b'))
+  file = addValue(file, 'Service', 'Environment', escapeLiteralValue('Service', 'Environment', 'WHO=a b'))
   file = removeValue(file, 'Service', 'ExecStart')
   expect(renderUnitFile(file)).toBe('[Service]\nRestart=always\nEnvironment="WHO=a b"\n')
 })
@@ -95,7 +95,7 @@ it.each([
   ['Unit', 'Description', '"100%"', '"100%%"'],
   ['Unit', 'Unknown', '100% x', '100% x'],
 ])('[%s] %s means %j when it is written %j', (section, key, meant, written) => {
-  expect(literalValue(section, key, meant)).toBe(written)
+  expect(escapeLiteralValue(section, key, meant)).toBe(written)
 })
 
 const assignmentsOf = (file: UnitFile) =>
@@ -175,7 +175,7 @@ describe('of any file', () => {
       fc.property(any, any, any, any, (content, section, key, newValue) => {
         const file = parseUnitFile(content)
         removeValue(file, section, key)
-        literalValue(section, key, newValue)
+        escapeLiteralValue(section, key, newValue)
         for (const edit of [setValue, addValue]) {
           try {
             edit(file, section, key, newValue)

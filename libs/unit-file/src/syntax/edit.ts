@@ -54,7 +54,7 @@ export function removeValue(file: UnitFile, section: string, key: string, value?
  * Escapes a text so that systemd reads it literally for this key: quoted if the key unquotes, with `%` doubled if it
  * expands specifiers. The text is unchanged for an unknown key.
  */
-export function literalValue(section: string, key: string, text: string): string {
+export function escapeLiteralValue(section: string, key: string, text: string): string {
   const option = knownOption(section, key)
   const undone = option?.specifiers ? text.replaceAll('%', '%%') : text
   return option?.split?.startsWith('escaped') ? quoteWord(undone) : undone
@@ -88,7 +88,8 @@ const tooLong: Reason = ['is longer than 1 MiB', 'put it into a file that the pr
 
 function valueProblem(value: string): Reason | undefined {
   if (/[\0\r\n]/.test(value)) return ['holds a line end or a zero byte', 'write it as an escape: \\n, \\x00']
-  if (/^[ \t]|[ \t]$/.test(value)) return ['begins or ends with a blank', 'put it in quotes: literalValue() does it']
+  if (/^[ \t]|[ \t]$/.test(value))
+    return ['begins or ends with a blank', 'put it in quotes: escapeLiteralValue() does it']
   if (value.endsWith('\\')) return ['ends in a backslash, which would join the next line to it', 'double the backslash']
   if (/[\ud800-\udfff]/u.test(value)) return ['is not UTF-8', 'write the bytes as escapes: \\xe9']
   return undefined

@@ -5,7 +5,7 @@
 import { wordList } from './words.ts'
 
 /** How a value becomes words (docs/rules/unit-files.md §3.1); absent: one value without words, or not known. */
-export type OptionSplit =
+export type ValueSplitMode =
   | 'line'
   | 'line, escaped'
   | 'plain'
@@ -16,7 +16,7 @@ export type OptionSplit =
   | 'escaped, relaxed'
 
 type Traits = {
-  readonly split?: OptionSplit | undefined
+  readonly split?: ValueSplitMode | undefined
   readonly list?: boolean
   readonly reset?: boolean
   readonly specifiers?: boolean
@@ -128,7 +128,7 @@ export type OptionType = keyof typeof typeTraits
 /** The type and parsing rules of one key in one section. */
 export type KnownOption = {
   readonly type: OptionType
-  readonly split?: OptionSplit | undefined
+  readonly split?: ValueSplitMode | undefined
   /** True if repeated assignments accumulate; otherwise the last one wins. */
   readonly list: boolean
   /** An empty value is accepted and restores the default or clears the list. */
@@ -421,10 +421,12 @@ const removedKeys = {
 }
 
 /** The settings in a table of sections and keys, each as `Section.Key`. */
-export const qualifiedKeys = (sections: string, keys: string): readonly string[] =>
+export const sectionQualifiedKeys = (sections: string, keys: string): readonly string[] =>
   wordList(sections).flatMap((section) => wordList(keys).map((key) => `${section}.${key}`))
 
-const removedOptions = new Set(Object.entries(removedKeys).flatMap(([sections, keys]) => qualifiedKeys(sections, keys)))
+const removedOptions = new Set(
+  Object.entries(removedKeys).flatMap(([sections, keys]) => sectionQualifiedKeys(sections, keys)),
+)
 
 /** Whether the key was removed from systemd, which now ignores it with a specific message. */
 export const isRemovedOption = (section: string, key: string): boolean => removedOptions.has(`${section}.${key}`)

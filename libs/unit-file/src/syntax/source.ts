@@ -30,7 +30,7 @@ export type CommentBlock = BlockLines & { readonly kind: 'comment' }
 /** A run of consecutive blank lines. */
 export type BlankBlock = BlockLines & { readonly kind: 'blank' }
 /** A line longer than systemd reads (1 MiB): PID 1 stops here and refuses the file. */
-export type OverlongBlock = BlockLines & { readonly kind: 'overlong' }
+export type OverlongLineBlock = BlockLines & { readonly kind: 'overlong' }
 /** A section header; `name` is the text between its brackets. */
 export type HeaderBlock = LogicalLine & { readonly kind: 'header'; readonly name: string }
 /** `Key=value`, with the lines that continue it. */
@@ -43,14 +43,20 @@ export type AssignmentBlock = LogicalLine & {
   readonly valueAt: Position
 }
 /** An invalid line: a malformed header, a line without `=`, or one with an empty key. */
-export type JunkBlock = LogicalLine & {
+export type InvalidLineBlock = LogicalLine & {
   readonly kind: 'junk'
   readonly section?: string | undefined
   readonly reason: 'broken-header' | 'no-equals-sign' | 'no-key'
 }
 
 /** A part of a unit file: one logical line, or a run of comments or blank lines. */
-export type UnitFileBlock = CommentBlock | BlankBlock | OverlongBlock | HeaderBlock | AssignmentBlock | JunkBlock
+export type UnitFileBlock =
+  | CommentBlock
+  | BlankBlock
+  | OverlongLineBlock
+  | HeaderBlock
+  | AssignmentBlock
+  | InvalidLineBlock
 
 /** A unit file as written. `renderUnitFile(parseUnitFile(text))` is `text`. */
 export type UnitFile = { readonly blocks: readonly UnitFileBlock[] }
@@ -134,7 +140,7 @@ const anyLine = /(?!$)([^\n\r\0]*)((?:\n\r?|\r\n?)?\0?)/g
 const isSpace = (code: number): boolean => code === 0x20 || code === 0x09 || code === 0x0a || code === 0x0d
 
 /** systemd's `strstrip`: exactly space, tab, LF and CR. */
-export const stripText = (text: string): string => stripPart(text, 0, text.length)
+export const stripWhitespace = (text: string): string => stripPart(text, 0, text.length)
 
 function stripPart(text: string, from: number, to: number): string {
   let start = from
@@ -228,7 +234,7 @@ function classify(
   line: number,
   section: string | undefined,
 ): UnitFileBlock {
-  const text = stripText(logical.text)
+  const text = stripWhitespace(logical.text)
   if (text === '') return { kind: 'blank', lines, line }
   const { lastLine } = logical
   const start = text.length === logical.text.length ? 0 : firstNonSpace(logical.text)

@@ -1,26 +1,26 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  escapedWords,
-  plainRawWords,
-  plainWords,
-  quotedRawWords,
-  quotedWords,
+  cEscapedWordSyntax,
+  quotedKeepEscapesSyntax,
+  quotedWordSyntax,
   quoteWord,
-  relaxedWords,
+  relaxedEscapeWordSyntax,
   splitWords,
   unescapeText,
+  unquotedKeepEscapesSyntax,
+  unquotedWordSyntax,
   wordsUntilError,
 } from './words.ts'
 
 describe('words', () => {
   it.each([
-    ['escaped', escapedWords, String.raw`a\x20b "c d"e '' \u00e9`, ['a b', 'c de', '', 'é']],
-    ['relaxed', relaxedWords, String.raw`\q "\q" a\ b`, [String.raw`\q`, String.raw`\q`, String.raw`a\ b`]],
-    ['quoted', quotedWords, String.raw`"a b" \x20`, ['a b', 'x20']],
-    ['quoted-raw', quotedRawWords, String.raw`"a b" \x20`, ['a b', String.raw`\x20`]],
-    ['plain', plainWords, String.raw`"a b" \x20`, ['"a', 'b"', 'x20']],
-    ['plain-raw', plainRawWords, String.raw`"a b" \x20`, ['"a', 'b"', String.raw`\x20`]],
+    ['escaped', cEscapedWordSyntax, String.raw`a\x20b "c d"e '' \u00e9`, ['a b', 'c de', '', 'é']],
+    ['relaxed', relaxedEscapeWordSyntax, String.raw`\q "\q" a\ b`, [String.raw`\q`, String.raw`\q`, String.raw`a\ b`]],
+    ['quoted', quotedWordSyntax, String.raw`"a b" \x20`, ['a b', 'x20']],
+    ['quoted-raw', quotedKeepEscapesSyntax, String.raw`"a b" \x20`, ['a b', String.raw`\x20`]],
+    ['plain', unquotedWordSyntax, String.raw`"a b" \x20`, ['"a', 'b"', 'x20']],
+    ['plain-raw', unquotedKeepEscapesSyntax, String.raw`"a b" \x20`, ['"a', 'b"', String.raw`\x20`]],
   ])('%s words of %3$s', (_name, syntax, text, words) => {
     expect(splitWords(text, syntax)).toEqual({ ok: true, value: words })
   })
@@ -32,10 +32,12 @@ describe('words', () => {
     [String.raw`\x00`, 'unknown-escape'],
     [String.raw`\777`, 'unknown-escape'],
     [String.raw`\U00110000`, 'unknown-escape'],
-  ])('refuses %s: %s', (text, kind) => expect(splitWords(text, escapedWords)).toEqual({ ok: false, error: { kind } }))
+  ])('refuses %s: %s', (text, kind) =>
+    expect(splitWords(text, cEscapedWordSyntax)).toEqual({ ok: false, error: { kind } }),
+  )
 
   it('keeps the words before an error', () => {
-    expect(wordsUntilError('a b "c', escapedWords)).toEqual({ words: ['a', 'b'], error: { kind: 'open-quote' } })
+    expect(wordsUntilError('a b "c', cEscapedWordSyntax)).toEqual({ words: ['a', 'b'], error: { kind: 'open-quote' } })
   })
 
   it('joins bytes written one by one to a character', () => {
@@ -46,7 +48,7 @@ describe('words', () => {
   it('gives back quoted words', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ unit: 'binary' }).filter((word) => !/\0|\p{Cs}/u.test(word))), (words) => {
-        expect(splitWords(words.map(quoteWord).join(' '), escapedWords)).toEqual({ ok: true, value: words })
+        expect(splitWords(words.map(quoteWord).join(' '), cEscapedWordSyntax)).toEqual({ ok: true, value: words })
       }),
     )
   })
@@ -56,9 +58,13 @@ describe('words', () => {
       .array(fc.constantFrom('\\', '"', "'", ' ', 'x', '4', 'u', 'U', '7', '\udcff'))
       .map((parts) => parts.join(''))
     fc.assert(
-      fc.property(texts, fc.constantFrom(escapedWords, relaxedWords, quotedWords, plainWords), (text, syntax) => {
-        splitWords(text, syntax)
-      }),
+      fc.property(
+        texts,
+        fc.constantFrom(cEscapedWordSyntax, relaxedEscapeWordSyntax, quotedWordSyntax, unquotedWordSyntax),
+        (text, syntax) => {
+          splitWords(text, syntax)
+        },
+      ),
     )
   })
 })

@@ -21,27 +21,27 @@ export type WordSyntax = {
 }
 
 /** The syntax of `Environment=` and similar keys. */
-export const escapedWords: WordSyntax = { quotes: 'undone', escapes: 'c' }
+export const cEscapedWordSyntax: WordSyntax = { quotes: 'undone', escapes: 'c' }
 /** The fallback syntax for commands, in which unknown escapes are kept. */
-export const relaxedWords: WordSyntax = { quotes: 'undone', escapes: 'c', unknownEscape: 'keep' }
+export const relaxedEscapeWordSyntax: WordSyntax = { quotes: 'undone', escapes: 'c', unknownEscape: 'keep' }
 /** The syntax of `ReadWritePaths=` and similar keys. */
-export const quotedWords: WordSyntax = { quotes: 'undone', escapes: 'dropped' }
+export const quotedWordSyntax: WordSyntax = { quotes: 'undone', escapes: 'dropped' }
 /** The syntax of `Documentation=`. */
-export const quotedRawWords: WordSyntax = { quotes: 'undone', escapes: 'kept' }
+export const quotedKeepEscapesSyntax: WordSyntax = { quotes: 'undone', escapes: 'kept' }
 /** The syntax of `SuccessExitStatus=` and similar keys. */
-export const plainWords: WordSyntax = { quotes: 'text', escapes: 'dropped' }
+export const unquotedWordSyntax: WordSyntax = { quotes: 'text', escapes: 'dropped' }
 /** The syntax of dependency lists. */
-export const plainRawWords: WordSyntax = { quotes: 'text', escapes: 'kept' }
+export const unquotedKeepEscapesSyntax: WordSyntax = { quotes: 'text', escapes: 'kept' }
 /** The syntax for splitting the value of a `$NAME` variable in a command. */
-export const variableWords: WordSyntax = { quotes: 'undone', escapes: 'dropped', openQuote: 'allow' }
+export const variableSplitSyntax: WordSyntax = { quotes: 'undone', escapes: 'dropped', openQuote: 'allow' }
 
 /** The syntax of colon-separated fields with C escapes, as in image and directory options. */
-export const escapedColonFields: WordSyntax = { quotes: 'text', escapes: 'c', separators: ':' }
+export const cEscapedColonSyntax: WordSyntax = { quotes: 'text', escapes: 'c', separators: ':' }
 /** The syntax of the colon-separated fields of `ExecSearchPath=` and of credentials. */
-export const colonFields: WordSyntax = { ...plainWords, separators: ':' }
+export const colonSeparatedSyntax: WordSyntax = { ...unquotedWordSyntax, separators: ':' }
 
 /** A word, and in `rest` the offset at which parsing continues (the text's length at the end). */
-export type Word = { readonly word: string; readonly rest: number }
+export type ExtractedWord = { readonly word: string; readonly rest: number }
 
 /** Why no word could be read: a quote that does not end, a backslash at the end, an unknown escape. */
 export type WordError = { readonly kind: 'open-quote' | 'trailing-backslash' | 'unknown-escape' }
@@ -62,20 +62,24 @@ export function skipSeparators(text: string, from: number, separators = blanks):
 }
 
 /** The next word from `start`; `undefined` when there is none. */
-export function firstWord(text: string, start: number, syntax: WordSyntax): Result<Word | undefined, WordError> {
+export function extractFirstWord(
+  text: string,
+  start: number,
+  syntax: WordSyntax,
+): Result<ExtractedWord | undefined, WordError> {
   const from = skipSeparators(text, start, syntax.separators)
   if (from >= text.length) return ok(undefined)
-  const field = nextField(text, from, syntax)
+  const field = extractNextField(text, from, syntax)
   return field.ok
     ? ok({ word: field.value.word, rest: skipSeparators(text, field.value.rest, syntax.separators) })
     : field
 }
 
 /** A word that may be empty, and the `separator` after it, which is absent at the end of the text. */
-export type Field = Word & { readonly separator?: string }
+export type ExtractedField = ExtractedWord & { readonly separator?: string }
 
 /** Reads from `start` to the next separator. Unlike words, two adjacent separators enclose an empty field. */
-export function nextField(text: string, start: number, syntax: WordSyntax): Result<Field, WordError> {
+export function extractNextField(text: string, start: number, syntax: WordSyntax): Result<ExtractedField, WordError> {
   const { separators = blanks } = syntax
   let index = start
   let word = ''
@@ -118,7 +122,7 @@ export function wordsUntilError(
 ): { readonly words: readonly string[]; readonly error?: WordError } {
   const words: string[] = []
   for (let start = 0; ; ) {
-    const next = firstWord(text, start, syntax)
+    const next = extractFirstWord(text, start, syntax)
     if (!next.ok) return { words, error: next.error }
     if (next.value === undefined) return { words }
     words.push(next.value.word)
@@ -126,7 +130,7 @@ export function wordsUntilError(
   }
 }
 
-/** Quotes and escapes a word, so that `splitWords(…, escapedWords)` returns it unchanged. */
+/** Quotes and escapes a word, so that `splitWords(…, cEscapedWordSyntax)` returns it unchanged. */
 export function quoteWord(word: string): string {
   if (/^[\w./:@%+=,~-]+$/.test(word)) return word
   const hex = (character: string) => `\\x${(character.charCodeAt(0) & 0xff).toString(16).padStart(2, '0')}`

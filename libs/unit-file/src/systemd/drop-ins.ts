@@ -42,7 +42,7 @@ export function findDependencyLinks(
     if (node?.kind !== 'link') warn(`dependency dropin ${link} is not a symlink, ignoring.`)
     else if (!entry.ok) warn(`dependency dropin ${link} is not a valid unit name, ignoring.`)
     else {
-      if (!isCompatibleLink(name, baseName(node.target), instance !== '')) {
+      if (!isValidDependencySymlink(name, baseName(node.target), instance !== '')) {
         warn(`dependency dropin ${link} target ${node.target} has different name`)
       }
       const dependency = entry.value.kind === 'template' ? instantiate(name, instance || prefix) : name
@@ -56,7 +56,7 @@ export function findDependencyLinks(
  * Whether systemd accepts a symlink `name` to `target` without a warning: the same name, the instance's template, or
  * the same template if the instance is propagated.
  */
-export function isCompatibleLink(name: string, target: string, handsOnInstance: boolean): boolean {
+export function isValidDependencySymlink(name: string, target: string, handsOnInstance: boolean): boolean {
   const [link, file] = [parseUnitName(name), parseUnitName(target)]
   if (!link.ok) return false
   if (link.value.kind !== 'template' && name === target) return true
@@ -79,11 +79,11 @@ function findEntries(
       levels.flatMap((level) => tree.realPath(`${folder}/${level}${suffix}`) ?? []),
     )
   })
-  return listByFileName(tree, folders, fileSuffix)
+  return listFilesSortedByName(tree, folders, fileSuffix)
 }
 
 /** The paths of the files in some directories, sorted by file name. For equal names, the first directory wins. */
-export function listByFileName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
+export function listFilesSortedByName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
   const found = new Map<string, string>()
   for (const folder of folders) {
     for (const file of tree.list(folder)) {

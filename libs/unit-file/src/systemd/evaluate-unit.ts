@@ -4,22 +4,22 @@
  */
 import { assert, getOrCreate } from '@cluster/prelude'
 import { UnitFileError } from '../errors.ts'
-import { anyMachine, expandSpecifiers, type SpecifierContext } from '../names/specifiers.ts'
+import { expandSpecifiers, placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
 import { parseUnitName, type UnitNameParts, type UnitType, unitTypes } from '../names/unit-name.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
 import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
-import { quotedRawWords, wordsUntilError } from '../syntax/words.ts'
+import { quotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
 import type { ExecCommand, ExpandWord } from '../values/exec-line.ts'
-import { keyWarnings } from '../values/obsolete-keys.ts'
+import { obsoleteKeyWarnings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
-import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
+import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
 import {
-  type ParseAbort,
+  type ParseAbortErrno,
   readSections,
   type SystemdAssignment,
   type SystemdFile,
-  typeSectionOf,
+  typeSpecificSectionName,
 } from './read-systemd.ts'
 import { defaultDescription, verifyUnit } from './verify-unit.ts'
 
@@ -48,7 +48,7 @@ export type UnitEvaluation = {
   /** The message of the `LoadError` D-Bus property, unless the unit is `loaded`. */
   readonly loadError?: string
   /** Why the unit is refused although each setting is valid by itself. */
-  readonly refusal?: UnitRefusal | undefined
+  readonly refusal?: BadUnitSettingKind | undefined
   readonly messages: readonly UnitMessage[]
   /** If absent, systemd shows the unit's name. */
   readonly description?: string
@@ -67,12 +67,12 @@ export type UnitEvaluation = {
    * list.
    */
   readonly settings: ReadonlyMap<string, readonly string[]>
-  /** The effective assignments as written. {@link effectiveText} renders them as a unit file. */
+  /** The effective assignments as written. {@link renderMergedUnitFile} renders them as a unit file. */
   readonly options: readonly UnitOption[]
 }
 
 /** Merges a unit's main file and drop-ins into one equivalent unit file. */
-export const effectiveText = ({ options }: UnitEvaluation): string => renderOptions(options)
+export const renderMergedUnitFile = ({ options }: UnitEvaluation): string => renderOptions(options)
 
 /** Options for `evaluateUnit`. */
 export type EvaluateOptions = {
@@ -83,7 +83,7 @@ export type EvaluateOptions = {
    * drop-in.
    */
   readonly dropIns?: readonly (string | SystemdFile)[] | undefined
-  /** The values of specifiers such as `%H`. Default: {@link anyMachine}. */
+  /** The values of specifiers such as `%H`. Default: {@link placeholderSpecifierContext}. */
   readonly specifiers?: SpecifierContext | undefined
 }
 
@@ -93,7 +93,7 @@ export type EvaluateOptions = {
  * @throws UnitFileError `unit-file/bad-name`
  */
 export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions = {}): UnitEvaluation {
-  const { unitName = `unit.${typeOfText(text)}`, dropIns = [], specifiers = anyMachine } = options
+  const { unitName = `unit.${typeOfText(text)}`, dropIns = [], specifiers = placeholderSpecifierContext } = options
   const name = parseUnitName(unitName)
   if (!name.ok) {
     throw new UnitFileError('unit-file/bad-name', name.error.message, { hint: 'write it with its type: web.service' })
@@ -105,7 +105,7 @@ export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions
 /** Guesses the unit type from the first type-specific section. Default: service. */
 function typeOfText(text: string | Uint8Array): UnitType {
   const sections = parseUnitFile(text).blocks.flatMap((block) => (block.kind === 'header' ? [block.name] : []))
-  return unitTypes.find((type) => sections.includes(typeSectionOf(type))) ?? 'service'
+  return unitTypes.find((type) => sections.includes(typeSpecificSectionName(type))) ?? 'service'
 }
 
 /** The input of an evaluation: the unit's name, its files, and the values of specifiers. */
@@ -239,7 +239,7 @@ class EvaluationState {
   }
 
   /** Applies a file. Returns the reason if parsing stopped early. */
-  read(file: SystemdFile, parts: UnitNameParts, expand = this.#expand): ParseAbort | 'bad-setting' | undefined {
+  read(file: SystemdFile, parts: UnitNameParts, expand = this.#expand): ParseAbortErrno | 'bad-setting' | undefined {
     const { events, stop } = readSections(file, parts.type)
     for (const event of events) {
       if (event.kind === 'message') this.messages.push(event.message)
@@ -263,7 +263,7 @@ class EvaluationState {
     const place = file === undefined ? { line } : { line, file }
     if (value === '' && (option.reset || adds(option))) {
       if (option.reset) this.#reset(name)
-      for (const finding of keyWarnings(key, section)) this.messages.push({ ...finding, ...place })
+      for (const finding of obsoleteKeyWarnings(key, section)) this.messages.push({ ...finding, ...place })
       return undefined
     }
     const isSet = this.settings.has(name)
@@ -290,7 +290,7 @@ class EvaluationState {
     }
     const isList = key !== 'DefaultInstance'
     const list = (isList ? this.settings.get(name) : undefined) ?? []
-    for (const word of isList ? wordsUntilError(value, quotedRawWords).words : [value]) list.push(word)
+    for (const word of isList ? wordsUntilError(value, quotedKeepEscapesSyntax).words : [value]) list.push(word)
     this.settings.set(name, list)
     this.#write(name, { section, name: key, value }, isList)
   }

@@ -7,10 +7,10 @@ import { baseName } from '../names/path-text.ts'
 import {
   instantiableTypes,
   instantiate,
+  instantiateLike,
   parseUnitName,
   templateOf,
   type UnitNameParts,
-  withInstanceOf,
 } from '../names/unit-name.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
@@ -53,7 +53,7 @@ export function mapUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): U
       const node = tree.look(path)
       if (node?.kind === 'file') targets.set(name, path)
       if (node?.kind !== 'link') continue
-      const target = linkTarget(tree, directories, directory, name, node.target)
+      const target = classifyUnitSymlink(tree, directories, directory, name, node.target)
       if (target.kind === 'refused') {
         if (target.message === undefined) continue
         messages.push({ kind: 'bad-link', priority: 'notice', text: target.message, unit: name })
@@ -68,10 +68,10 @@ export type LinkTarget =
   | { readonly kind: 'alias'; readonly name: string; readonly path: string }
   /** The symlink's target is outside the search path, so the unit has the link's name. */
   | { readonly kind: 'linked'; readonly path: string }
-  | { readonly kind: 'refused'; readonly reason: AliasRefusal['kind']; readonly message?: string }
+  | { readonly kind: 'refused'; readonly reason: InvalidAliasReason['kind']; readonly message?: string }
 
 /** Classifies a symlink in a unit directory. */
-export function linkTarget(
+export function classifyUnitSymlink(
   tree: UnitTree,
   directories: readonly string[],
   directory: string,
@@ -81,7 +81,7 @@ export function linkTarget(
   const path = tree.realParentPath(target.startsWith('/') ? target : `${directory}/${target}`)
   if (path === undefined) return { kind: 'refused', reason: 'circle' }
   if (!directories.some((unitDirectory) => path.startsWith(`${unitDirectory}/`))) return { kind: 'linked', path }
-  const refusal = aliasRefusal(name, baseName(path))
+  const refusal = validateAlias(name, baseName(path))
   if (refusal === undefined) return { kind: 'alias', name: baseName(path), path }
   return { kind: 'refused', reason: refusal.kind, ...(refusal.kind !== 'circle' && { message: refusal.message }) }
 }
@@ -90,16 +90,16 @@ export function linkTarget(
  * `circle`: an alias of itself. `bad-name`: this name cannot be an alias. `mismatch`: it cannot be an alias of that
  * unit.
  */
-export type AliasRefusal = {
+export type InvalidAliasReason = {
   readonly kind: 'circle' | 'bad-name' | 'mismatch'
   /** systemd's message. */
   readonly message: string
 }
 
 /** Why `name` cannot be an alias of `target`. */
-export function aliasRefusal(name: string, target: string): AliasRefusal | undefined {
-  const badName = (message: string): AliasRefusal => ({ kind: 'bad-name', message: `${name}: ${message}` })
-  const mismatch = (message: string): AliasRefusal => ({ kind: 'mismatch', message: `${name}${message}` })
+export function validateAlias(name: string, target: string): InvalidAliasReason | undefined {
+  const badName = (message: string): InvalidAliasReason => ({ kind: 'bad-name', message: `${name}: ${message}` })
+  const mismatch = (message: string): InvalidAliasReason => ({ kind: 'mismatch', message: `${name}${message}` })
   const from = parseUnitName(name)
   if (!from.ok) return badName(`not a valid unit name "${name}": Invalid argument`)
   const { kind, type, instance } = from.value
@@ -152,10 +152,10 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
   if (!found.ok) return { id: unit.name, names: [unit.name] }
   const file = baseName(found.value)
   const main = mainNameOf(file, unit.name) ?? unit.name
-  const ownAliases = (aliases.get(unit.name) ?? []).map((alias) => withInstanceOf(alias, unit.name))
+  const ownAliases = (aliases.get(unit.name) ?? []).map((alias) => instantiateLike(alias, unit.name))
   const known = new Set([unit.name, file, ...ownAliases])
   for (const alias of aliases.get(file) ?? []) {
-    const name = withInstanceOf(alias, unit.name)
+    const name = instantiateLike(alias, unit.name)
     // An instance with a file of its own is not an alias, though its template is one.
     const other = name === alias ? undefined : lookUp(targets, name)
     if (!other?.ok || baseName(other.value) === file) known.add(name)
@@ -163,7 +163,7 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
   // An instance gets a name from its template, but that is the primary name only if the index of unit files has it: not
   // if
   // the template is masked or the instance has its own file.
-  const names = new Set([...known].map((name) => withInstanceOf(name, unit.name)))
+  const names = new Set([...known].map((name) => instantiateLike(name, unit.name)))
   return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { err, ok, type Result } from '@cluster/prelude'
-import { anyMachine, type SpecifierContext } from '../names/specifiers.ts'
+import { placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
 import { isLoadableName, parentSliceOf, parseUnitName, type UnitNameError, unitNameParts } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
@@ -55,7 +55,7 @@ export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instan
  * @param name a full unit name; refused if it is invalid, a template, or an instance of a type without instances
  */
 export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}): Result<LoadedUnit, LoadError> {
-  const { specifiers: given = anyMachine, searchPath = systemSearchPath } = options
+  const { specifiers: given = placeholderSpecifierContext, searchPath = systemSearchPath } = options
   const files = options.files ?? mapUnitFiles(tree, searchPath)
   const parsed = parseUnitName(name)
   if (!parsed.ok) return parsed

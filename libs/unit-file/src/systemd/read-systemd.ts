@@ -7,7 +7,7 @@ import type { UnitType } from '../names/unit-name.ts'
 import { isValidUtf8, toPrintable } from '../syntax/byte-text.ts'
 import { isRemovedOption, knownOption } from '../syntax/known-options.ts'
 import { type Position, parseUnitFile } from '../syntax/source.ts'
-import type { LineFault, MessagePriority, UnitMessage } from '../values/unit-message.ts'
+import type { LineErrorKind, MessagePriority, UnitMessage } from '../values/unit-message.ts'
 
 /** A file of a unit, main file or drop-in. */
 export type SystemdFile = {
@@ -30,30 +30,31 @@ export type SystemdAssignment = {
 }
 
 /** An item of a parsed file: an assignment or a message. */
-export type SystemdEvent =
+export type AssignmentOrMessage =
   | { readonly kind: 'assignment'; readonly assignment: SystemdAssignment }
   | { readonly kind: 'message'; readonly message: UnitMessage }
 
 /** The errno text with which parsing was aborted. */
-export type ParseAbort = 'Invalid argument' | 'Bad message' | 'No buffer space available'
+export type ParseAbortErrno = 'Invalid argument' | 'Bad message' | 'No buffer space available'
 
 /** The parsed items in order, and in `stop` the reason if parsing was aborted. */
-export type ParsedSections = { readonly events: readonly SystemdEvent[]; readonly stop?: ParseAbort }
+export type ParsedSections = { readonly events: readonly AssignmentOrMessage[]; readonly stop?: ParseAbortErrno }
 
 /** The type-specific section: `Service` for a service. */
-export const typeSectionOf = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
+export const typeSpecificSectionName = (type: UnitType): string => `${type.charAt(0).toUpperCase()}${type.slice(1)}`
 
 /** Sections that a unit of a type may have; those of targets and devices have no keys. */
-export const sectionsOf = (type: UnitType): ReadonlySet<string> => new Set(['Unit', typeSectionOf(type), 'Install'])
+export const sectionsForUnitType = (type: UnitType): ReadonlySet<string> =>
+  new Set(['Unit', typeSpecificSectionName(type), 'Install'])
 
 /**
  * Parses the assignments of one file, with a message for each invalid line. Every file starts outside of any section.
  */
 export function readSections(file: SystemdFile, type: UnitType): ParsedSections {
-  const known = sectionsOf(type)
-  const events: SystemdEvent[] = []
+  const known = sectionsForUnitType(type)
+  const events: AssignmentOrMessage[] = []
   const origin = file.path === undefined ? {} : { file: file.path }
-  const say = (kind: LineFault, line: number, text: string, priority: MessagePriority = 'warning'): void => {
+  const say = (kind: LineErrorKind, line: number, text: string, priority: MessagePriority = 'warning'): void => {
     events.push({ kind: 'message', message: { kind, priority, line, text, ...origin } })
   }
   let section: string | undefined

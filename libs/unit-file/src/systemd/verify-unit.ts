@@ -8,13 +8,13 @@ import { simplifyPath } from '../names/path-text.ts'
 import { isSliceName, pathOfUnitName, type UnitNameParts, type UnitType } from '../names/unit-name.ts'
 import type { ExecCommand } from '../values/exec-line.ts'
 import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
-import type { UnitMessage, UnitRefusal } from '../values/unit-message.ts'
+import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
 
 export type VerifyResult = {
   /** The load state of a refused unit; absent if the unit loads. */
   readonly refused?: 'bad-setting' | 'error'
   /** The reason for `bad-setting`. */
-  readonly refusal?: UnitRefusal
+  readonly refusal?: BadUnitSettingKind
   /** The errno text for `error`, unless it is "Invalid argument". */
   readonly error?: string
   readonly messages: readonly UnitMessage[]
@@ -48,7 +48,7 @@ export function verifyUnit(parts: UnitNameParts, unit: UnitToVerify): VerifyResu
 }
 
 /** systemd's message for each refusal; some depend on the unit type. */
-const sentences: Readonly<Record<UnitRefusal, string | Readonly<Partial<Record<UnitType, string>>>>> = {
+const sentences: Readonly<Record<BadUnitSettingKind, string | Readonly<Partial<Record<UnitType, string>>>>> = {
   'no-command': 'Service has no ExecStart=, ExecStop=, or SuccessAction=. Refusing.',
   'no-start-command': 'Service has no ExecStart= setting, which is only allowed for Type=oneshot services. Refusing.',
   'no-effect':
@@ -82,7 +82,7 @@ const count = (commands: UnitToVerify['commands'], key: string): number => comma
 const value = (settings: Settings, name: string): string | undefined => settings.get(name)?.[0]
 const isOn = (settings: Settings, name: string): boolean => parseBoolean(value(settings, name) ?? 'no') === true
 
-function refusalOf(parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | undefined {
+function refusalOf(parts: UnitNameParts, unit: UnitToVerify): BadUnitSettingKind | undefined {
   const { settings } = unit
   switch (parts.type) {
     case 'service':
@@ -104,7 +104,7 @@ function refusalOf(parts: UnitNameParts, unit: UnitToVerify): UnitRefusal | unde
   }
 }
 
-function serviceRefusal(unit: UnitToVerify): UnitRefusal | undefined {
+function serviceRefusal(unit: UnitToVerify): BadUnitSettingKind | undefined {
   const { settings, commands } = unit
   const starts = count(commands, 'ExecStart')
   const type = serviceType(unit)
@@ -146,7 +146,7 @@ function serviceRemarks(unit: UnitToVerify): readonly UnitMessage[] {
 const hasAny = (settings: Settings, pattern: RegExp): boolean =>
   [...settings].some(([name, values]) => pattern.test(name) && values.length > 0)
 
-function socketRefusal(settings: Settings): UnitRefusal | undefined {
+function socketRefusal(settings: Settings): BadUnitSettingKind | undefined {
   if (!hasAny(settings, /^Socket\.Listen/)) return 'no-address'
   const accepts = isOn(settings, 'Socket.Accept')
   if (accepts && !hasAny(settings, /^Socket\.Listen(?:Stream|SequentialPacket)$/)) return 'accepts-datagrams'
@@ -163,7 +163,7 @@ const listensAboveParent = (settings: Settings): boolean =>
   )
 
 /** Verifies a mount, automount or swap unit, whose name must be its escaped path. */
-function mountRefusal(parts: UnitNameParts, settings: Settings): UnitRefusal | undefined {
+function mountRefusal(parts: UnitNameParts, settings: Settings): BadUnitSettingKind | undefined {
   const path = pathOf(parts, settings) ?? ''
   if (parts.type === 'automount' && path === '/') return 'automounts-root'
   if (valueOr(escapePath(path), undefined) !== parts.stem) return 'other-path'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { containerRuns, runOption } from './container-run.ts'
+import { containerRunOptionValue, findContainerRunCommands } from './container-run.ts'
 
 it.each([
   ['/usr/bin/docker run --rm --name web -p 80:80 nginx', ['web']],
@@ -13,10 +13,10 @@ it.each([
   ['/usr/bin/docker run --name', [undefined]],
   ['"', []],
 ])('the containers of %s are %j', (value, names) => {
-  expect(containerRuns(value).map((run) => runOption(run, 'name'))).toEqual(names)
+  expect(findContainerRunCommands(value).map((run) => containerRunOptionValue(run, 'name'))).toEqual(names)
 })
 
 it('the image is the first word that is neither an option nor its value', () =>
-  expect(containerRuns('/usr/bin/docker run -p 80:80 --name web nginx:1 -g x').map(({ image }) => image)).toEqual([
-    'nginx:1',
-  ]))
+  expect(
+    findContainerRunCommands('/usr/bin/docker run -p 80:80 --name web nginx:1 -g x').map(({ image }) => image),
+  ).toEqual(['nginx:1']))

@@ -1,8 +1,8 @@
 /** Recognizes `docker run` and the equivalents of other container clients in a unit's commands. */
-import { relaxedWords, wordsUntilError } from '../syntax/words.ts'
+import { relaxedEscapeWordSyntax, wordsUntilError } from '../syntax/words.ts'
 
 /** A container that a command starts. */
-export type ContainerRun = {
+export type ContainerRunCommand = {
   /** The client program as written: `/usr/bin/docker`. */
   readonly client: string
   /** The options ahead of the image, with their values. */
@@ -17,7 +17,7 @@ const flagsWithoutValue =
   /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi|rootfs|env-host|http-proxy|no-hosts|no-hostname|passwd|read-only-tmpfs|unsetenv-all|disable-content-trust|use-api-socket)$|^-[ditPq]+$/
 
 /** How many of the words behind `run` are options and their values; the next one is the image. */
-export function countRunOptions(words: readonly string[]): number {
+export function countArgsBeforeImage(words: readonly string[]): number {
   let count = 0
   for (let word = words[0]; word?.startsWith('-'); word = words[count]) {
     // "-p80:80" has its value inside; "-name" is how docker's first versions wrote "--name".
@@ -28,10 +28,10 @@ export function countRunOptions(words: readonly string[]): number {
 }
 
 /** The containers that an `Exec…=` value starts, including those in a shell script. */
-export function containerRuns(value: string): readonly ContainerRun[] {
-  const { words } = wordsUntilError(value, relaxedWords)
+export function findContainerRunCommands(value: string): readonly ContainerRunCommand[] {
+  const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
   return words.flatMap((word, index) => {
-    if (/\s/.test(word)) return word === value ? [] : containerRuns(word)
+    if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word)
     const client = word.replace(/^[-@:+!]*/, '')
     if (!isContainerClient(client)) return []
     const more = words.slice(index + 1)
@@ -42,13 +42,13 @@ export function containerRuns(value: string): readonly ContainerRun[] {
     })
     if (run === -1 || !isRun) return []
     const rest = more.slice(run + 1)
-    const count = countRunOptions(rest)
+    const count = countArgsBeforeImage(rest)
     return [{ client, options: rest.slice(0, count), image: rest[count] ?? '' }]
   })
 }
 
 /** The last value of a `run` option: `--name web` or `--name=web`, with one hyphen or two. */
-export function runOption({ options }: ContainerRun, name: string): string | undefined {
+export function containerRunOptionValue({ options }: ContainerRunCommand, name: string): string | undefined {
   const at = options.findLastIndex((word) => word.replace(/^--?/, '').split('=')[0] === name)
   const word = options[at] ?? ''
   return at === -1 ? undefined : word.includes('=') ? word.slice(word.indexOf('=') + 1) : options[at + 1]

@@ -3,8 +3,8 @@
  * §4.2.
  */
 import { decodeBytes, isValidUtf8 } from '../syntax/byte-text.ts'
-import { stripText } from '../syntax/source.ts'
-import { splitWords, variableWords } from '../syntax/words.ts'
+import { stripWhitespace } from '../syntax/source.ts'
+import { splitWords, variableSplitSyntax } from '../syntax/words.ts'
 import type { ExecCommand } from './exec-line.ts'
 
 /** Variables by name. */
@@ -22,7 +22,7 @@ export type EnvironmentFile = {
 export const isVariableName = (name: string): boolean => /^[A-Za-z_][A-Za-z0-9_]*$/.test(name)
 
 /** Whether systemd takes a `NAME=value`: the value is UTF-8 and has no control characters but tab and newline. */
-export function isAssignment(text: string): boolean {
+export function isValidEnvAssignment(text: string): boolean {
   const equals = text.indexOf('=')
   return equals > 0 && isVariableName(text.slice(0, equals)) && isVariableValue(text.slice(equals + 1))
 }
@@ -30,7 +30,7 @@ export function isAssignment(text: string): boolean {
 const isVariableValue = (value: string): boolean => isValidUtf8(value) && !/[\0-\x08\x0b-\x1f\x7f]/.test(value)
 
 /** The variables of `NAME=value` texts, in order; a later one replaces the value of an earlier one in place. */
-export function environmentOf(assignments: Iterable<string>): Environment {
+export function parseEnvAssignments(assignments: Iterable<string>): Environment {
   const environment = new Map<string, string>()
   for (const assignment of assignments) {
     const equals = assignment.indexOf('=')
@@ -55,7 +55,7 @@ export const commandArguments = (command: ExecCommand, environment: Environment)
 export function expandArguments(argv: readonly string[], environment: Environment): readonly string[] {
   return argv.flatMap((word) => {
     if (!word.startsWith('$') || word[1] === '{' || word[1] === '$') return [expandBraces(word, environment)]
-    const words = splitWords(environment.get(word.slice(1)) ?? '', variableWords)
+    const words = splitWords(environment.get(word.slice(1)) ?? '', variableSplitSyntax)
     return words.ok ? words.value : []
   })
 }
@@ -72,7 +72,7 @@ export function parseEnvironmentFile(file: string | Uint8Array): EnvironmentFile
   const invalid: string[] = []
   for (const [key, value] of readAssignments(typeof file === 'string' ? file : decodeBytes(file))) {
     const assignment = `${key}=${value}`
-    if (!isAssignment(assignment)) invalid.push(assignment)
+    if (!isValidEnvAssignment(assignment)) invalid.push(assignment)
     else environment.set(key, value)
   }
   return { environment, invalid }
@@ -94,7 +94,7 @@ function* readAssignments(text: string): Generator<readonly [key: string, value:
     const start = quoted.replace(new RegExp(quotedPart, 'gs'), (_, single, double) => single ?? unescapeQuoted(double))
     // Unescaped blanks at the end are cut, and an escaped line break is dropped.
     const end = plain.replace(/\\(?:[\r\n]|(.?))|(?<![ \t])[ \t]+$|(?<=\\[ \t])[ \t]+$/gs, '$1')
-    yield [stripText(key), start + end]
+    yield [stripWhitespace(key), start + end]
   }
 }
 

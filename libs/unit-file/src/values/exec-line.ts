@@ -1,10 +1,16 @@
 /** Command lines (`ExecStart=` and relatives) as systemd 252 reads them. Rules: docs/rules/unit-files.md §4.1. */
 
 import type { Result } from '@cluster/prelude'
-import { isPathLength, simplifyPath } from '../names/path-text.ts'
-import { escapedWords, firstWord, relaxedWords, skipSeparators, type Word } from '../syntax/words.ts'
-import type { ValueFault, ValueFinding } from './unit-message.ts'
-import { error, warning } from './value-parser.ts'
+import { isPathLengthValid, simplifyPath } from '../names/path-text.ts'
+import {
+  cEscapedWordSyntax,
+  type ExtractedWord,
+  extractFirstWord,
+  relaxedEscapeWordSyntax,
+  skipSeparators,
+} from '../syntax/words.ts'
+import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
+import { errorFinding, warningFinding } from './value-parser.ts'
 
 /** The flags of a command's prefixes, in the order in which D-Bus lists them. */
 export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient' | 'no-env-expand'
@@ -53,7 +59,7 @@ function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string |
   if (first.word === ';') return line.slice(first.rest)
   const { flags, ownArgv0, path: written } = readPrefixes(first.word)
   const tolerated = flags.includes('ignore-failure')
-  const complain = (complaint: string, detail: string, kind: ValueFault = 'bad-program'): undefined => {
+  const complain = (complaint: string, detail: string, kind: ValueErrorKind = 'bad-program'): undefined => {
     const text = `${complaint}${tolerated ? ', ignoring' : ''}: ${detail}`
     parsed.findings.push({ kind, priority: tolerated ? 'warning' : 'error', text })
     parsed.fatal = !tolerated
@@ -67,7 +73,7 @@ function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string |
   if (path === '') return complain('Empty path in command line', `'${line}'`)
   if (/[\0-\x1f"'\\\x7f]/.test(path)) return complain('Executable name contains special characters', path)
   if (path.endsWith('/')) return complain('Executable path specifies a directory', path)
-  if (!isPathLength(path) || (!path.startsWith('/') && /^\.\.?$|\//.test(path))) {
+  if (!isPathLengthValid(path) || (!path.startsWith('/') && /^\.\.?$|\//.test(path))) {
     return complain('Neither a valid executable name nor an absolute path', path)
   }
 
@@ -102,15 +108,15 @@ function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string |
 }
 
 /** Reads a word and decodes its C escapes. Unknown escapes are kept, with a warning. */
-function nextWord(line: string, start: number, { findings }: Parsed): Word | undefined | 'unreadable' {
-  const strict = firstWord(line, start, escapedWords)
+function nextWord(line: string, start: number, { findings }: Parsed): ExtractedWord | undefined | 'unreadable' {
+  const strict = extractFirstWord(line, start, cEscapedWordSyntax)
   if (strict.ok) return strict.value
-  const relaxed = firstWord(line, start, relaxedWords)
+  const relaxed = extractFirstWord(line, start, relaxedEscapeWordSyntax)
   if (!relaxed.ok) {
-    findings.push(error(`Unbalanced quoting, ignoring: "${line}"`, 'bad-syntax'))
+    findings.push(errorFinding(`Unbalanced quoting, ignoring: "${line}"`, 'bad-syntax'))
     return 'unreadable'
   }
-  findings.push(warning(`Ignoring unknown escape sequences: "${relaxed.value?.word ?? ''}"`, 'unknown-escape'))
+  findings.push(warningFinding(`Ignoring unknown escape sequences: "${relaxed.value?.word ?? ''}"`, 'unknown-escape'))
   return relaxed.value
 }
 

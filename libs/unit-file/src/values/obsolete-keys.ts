@@ -1,7 +1,7 @@
 /** systemd 252's messages for keys that are obsolete, or unsupported for a unit type, regardless of their value. */
 
 import type { ValueFinding } from './unit-message.ts'
-import { warning } from './value-parser.ts'
+import { warningFinding } from './value-parser.ts'
 
 /** The keys that systemd reports as obsolete, each with its replacement. */
 const obsoleteKeys: Readonly<Record<string, string>> = {
@@ -23,16 +23,19 @@ export const isUnsupportedKey = (section: string, key: string): boolean =>
   /^ManagedOOM(?:Swap|MemoryPressure)/.test(key) && /^(?:Socket|Mount|Swap)$/.test(section)
 
 /** The messages that systemd logs for a key even if the assignment is only a reset. */
-export function keyWarnings(key: string, section = ''): readonly ValueFinding[] {
-  if (isUnsupportedKey(section, key)) return [warning(`${key}= is not supported for this unit type, ignoring.`)]
+export function obsoleteKeyWarnings(key: string, section = ''): readonly ValueFinding[] {
+  if (isUnsupportedKey(section, key)) return [warningFinding(`${key}= is not supported for this unit type, ignoring.`)]
   const dependency = obsoleteDependencies[key]
   if (dependency !== undefined) {
     const advice = `replacing by ${dependency}=, please update your unit file`
-    return [warning(`Unit dependency type ${key}= is obsolete, ${advice}`, 'obsolete')]
+    return [warningFinding(`Unit dependency type ${key}= is obsolete, ${advice}`, 'obsolete')]
   }
   const instead = obsoleteKeys[key]
   if (instead === undefined) return []
   return [
-    warning(`Unit uses ${key}=; please use ${instead} instead. Support for ${key}= will be removed soon.`, 'obsolete'),
+    warningFinding(
+      `Unit uses ${key}=; please use ${instead} instead. Support for ${key}= will be removed soon.`,
+      'obsolete',
+    ),
   ]
 }

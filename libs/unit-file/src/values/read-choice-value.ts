@@ -1,19 +1,19 @@
 /** Parsers for booleans, enumerations and sets of names, as in systemd 252 and with its messages. */
 
-import { plainWords, quotedWords, wordList, wordSet, wordsUntilError } from '../syntax/words.ts'
+import { quotedWordSyntax, unquotedWordSyntax, wordList, wordSet, wordsUntilError } from '../syntax/words.ts'
 import { parseBoolean, parseInteger } from './scalars.ts'
 import {
-  accepted,
-  eachWord,
-  error,
-  ignored,
-  refused,
-  singleValue,
+  acceptedValue,
+  createSingleValueParser,
+  createWordListParser,
+  errorFinding,
+  fatalValue,
+  ignoredValue,
   type TextOrFinding,
-  trailingGarbage,
+  trailingGarbageMessage,
   type ValueParser,
   type ValueParsers,
-  warning,
+  warningFinding,
 } from './value-parser.ts'
 
 const emergencyActions = `none reboot reboot-force reboot-immediate poweroff poweroff-force poweroff-immediate exit
@@ -76,17 +76,17 @@ export const enumerationWords = (key: string): readonly string[] | undefined => 
 /** One of the words that the key takes. */
 const enumeration: ValueParser = ({ key, value, option }) => {
   const known = enumerations[key]
-  if (known === undefined) return accepted(value)
+  if (known === undefined) return acceptedValue(value)
   const [complaint, words] = known
   const isWord = words.split(/\s+/).includes(value)
   const numberMax = enumerationNumbers[key]
   const isNumber = numberMax !== undefined && parseInteger(value, { min: 0, max: numberMax }).ok
   const takesBoolean = option.type !== 'enum' || booleanEnumerations.has(key)
   if (!isWord && !isNumber && !(takesBoolean && parseBoolean(value) !== undefined)) {
-    return ignored(`${complaint}, ignoring: ${value}`)
+    return ignoredValue(`${complaint}, ignoring: ${value}`)
   }
-  if (key !== 'KillMode' || value !== 'none') return accepted(value)
-  const advice = warning(
+  if (key !== 'KillMode' || value !== 'none') return acceptedValue(value)
+  const advice = warningFinding(
     "Unit uses KillMode=none. This is unsafe, as it disables systemd's process lifecycle management for the service. Please update the service to use a safer KillMode=, such as 'mixed' or 'control-group'. Support for KillMode=none is deprecated and will eventually be removed.",
     'obsolete',
   )
@@ -103,7 +103,7 @@ const typesOfService = wordList('low-delay throughput reliability low-cost')
 
 /** Builds a parser for one of the names, or a number from 0 to `max`. */
 const nameOrNumber = (complaint: string, names: readonly string[], max: number): ValueParser =>
-  singleValue(complaint, (value) => names.includes(value) || parseInteger(value, { min: 0, max }).ok)
+  createSingleValueParser(complaint, (value) => names.includes(value) || parseInteger(value, { min: 0, max }).ok)
 
 const addressFamilies = wordSet(`UNSPEC UNIX LOCAL INET AX25 IPX APPLETALK NETROM BRIDGE ATMPVC X25 INET6 ROSE DECnet
   NETBEUI SECURITY KEY NETLINK ROUTE PACKET ASH ECONET ATMSVC RDS SNA IRDA PPPOX WANPIPE LLC IB MPLS CAN TIPC BLUETOOTH
@@ -118,8 +118,8 @@ const architecture =
 const controllers = wordSet(`cpu cpuacct cpuset io blkio memory devices pids bpf-firewall bpf-devices bpf-foreign
   bpf-socket-bind bpf-restrict-network-interfaces`)
 
-const delegatedControllers = eachWord(quotedWords, (word) =>
-  controllers.has(word) ? word : warning(`Invalid controller name '${word}', ignoring`),
+const delegatedControllers = createWordListParser(quotedWordSyntax, (word) =>
+  controllers.has(word) ? word : warningFinding(`Invalid controller name '${word}', ignoring`),
 )
 
 const fileSystemGroups = wordSet(`@basic-api @anonymous @application @auxiliary-api @common-block @historical-block
@@ -127,16 +127,16 @@ const fileSystemGroups = wordSet(`@basic-api @anonymous @application @auxiliary-
 
 function checkFileSystem(word: string): TextOrFinding {
   const isKnown = !/^~?@/.test(word) || fileSystemGroups.has(word.replace(/^~/, ''))
-  return isKnown ? word : warning(`bpf-lsm: Unknown filesystem group, ignoring: ${word}`)
+  return isKnown ? word : warningFinding(`bpf-lsm: Unknown filesystem group, ignoring: ${word}`)
 }
 
 /** The parsers by option type. */
-export const choiceParsers: ValueParsers = {
+export const enumValueParsers: ValueParsers = {
   boolean: ({ key, value }) => {
-    if (parseBoolean(value) !== undefined) return accepted(value)
+    if (parseBoolean(value) !== undefined) return acceptedValue(value)
     // Fatal, because ignoring the value would run the service as root.
-    if (key === 'DynamicUser') return refused(error(`Failed to parse boolean value: ${value}`))
-    return ignored(`Failed to parse boolean value, ignoring: ${value}`)
+    if (key === 'DynamicUser') return fatalValue(errorFinding(`Failed to parse boolean value: ${value}`))
+    return ignoredValue(`Failed to parse boolean value, ignoring: ${value}`)
   },
   enum: enumeration,
   'boolean or enum': enumeration,
@@ -145,25 +145,31 @@ export const choiceParsers: ValueParsers = {
   'log facility': nameOrNumber('Failed to parse log facility', logFacilities, 127),
   'integer or enum': nameOrNumber('Failed to parse IP TOS value', typesOfService, 255),
   // systemd silently ignores unknown capabilities and unclosed quotes.
-  capabilities: ({ value }) => ({ values: wordsUntilError(value, quotedWords).words, findings: [] }),
-  'address families': eachWord(quotedWords, (word) =>
-    isAddressFamily(word.replace(/^~/, '')) ? word : warning(`Failed to parse address family, ignoring: ${word}`),
+  capabilities: ({ value }) => ({ values: wordsUntilError(value, quotedWordSyntax).words, findings: [] }),
+  'address families': createWordListParser(quotedWordSyntax, (word) =>
+    isAddressFamily(word.replace(/^~/, ''))
+      ? word
+      : warningFinding(`Failed to parse address family, ignoring: ${word}`),
   ),
-  architectures: eachWord(quotedWords, (word) => {
+  architectures: createWordListParser(quotedWordSyntax, (word) => {
     if (architecture.test(word)) return word
-    return warning(`Failed to parse system call architecture "${word}", ignoring: Invalid argument`)
+    return warningFinding(`Failed to parse system call architecture "${word}", ignoring: Invalid argument`)
   }),
   'boolean or controllers': (input) => {
     const { section, key, value } = input
     if (section !== 'Service' && section !== 'Scope') {
-      return ignored(`${key}= setting not supported for this unit type, ignoring.`)
+      return ignoredValue(`${key}= setting not supported for this unit type, ignoring.`)
     }
-    return value === '' || parseBoolean(value) !== undefined ? accepted(value || 'yes') : delegatedControllers(input)
+    return value === '' || parseBoolean(value) !== undefined
+      ? acceptedValue(value || 'yes')
+      : delegatedControllers(input)
   },
   controllers: ({ value }) => {
     // Unknown names are ignored as long as one is known.
-    const names = wordsUntilError(value, plainWords).words.filter((name) => controllers.has(name))
-    return names.length > 0 ? { values: names, findings: [] } : ignored(`Invalid cgroup string: ${value}, ignoring`)
+    const names = wordsUntilError(value, unquotedWordSyntax).words.filter((name) => controllers.has(name))
+    return names.length > 0
+      ? { values: names, findings: [] }
+      : ignoredValue(`Invalid cgroup string: ${value}, ignoring`)
   },
-  'file systems': eachWord(quotedWords, checkFileSystem, trailingGarbage),
+  'file systems': createWordListParser(quotedWordSyntax, checkFileSystem, trailingGarbageMessage),
 }

@@ -2,22 +2,22 @@
 
 import { err } from '@cluster/prelude'
 import { instantiate, parseUnitName, unitTypes } from '../names/unit-name.ts'
-import { plainRawWords, plainWords } from '../syntax/words.ts'
+import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
 import type { ExpandWord } from './exec-line.ts'
 import {
-  accepted,
+  acceptedValue,
   acceptOrIgnore,
   checkAbsolutePath,
-  eachWord,
+  createWordListParser,
   expandPath,
-  ignored,
+  ignoredValue,
   type ParsedValue,
-  specifierFinding,
+  specifierErrorFinding,
   type TextOrFinding,
   type ValueInput,
   type ValueParser,
   type ValueParsers,
-  warning,
+  warningFinding,
 } from './value-parser.ts'
 
 /** The name of a dependency, with a template filled in for this unit; undefined if it is invalid. */
@@ -30,17 +30,19 @@ function resolveDependency(unitName: string, name: string): string | undefined {
 }
 
 const checkDependency = (name: string, { unitName }: ValueInput): TextOrFinding =>
-  resolveDependency(unitName, name) ?? warning(`Failed to add dependency on ${name}, ignoring: Invalid argument`)
+  resolveDependency(unitName, name) ?? warningFinding(`Failed to add dependency on ${name}, ignoring: Invalid argument`)
 
 const checkSocket = (name: string, input: ValueInput): TextOrFinding =>
-  name.endsWith('.socket') ? checkDependency(name, input) : warning(`Unit must be of type socket, ignoring: ${name}`)
+  name.endsWith('.socket')
+    ? checkDependency(name, input)
+    : warningFinding(`Unit must be of type socket, ignoring: ${name}`)
 
 /** The result for a name that systemd cannot load; undefined for any other name. */
 function unloadable(noun: string, name: string): ParsedValue | undefined {
   const parts = parseUnitName(name)
   if (parts.ok && parts.value.kind !== 'template') return undefined
   const reason = parts.ok ? 'is missing the instance name' : 'is not valid'
-  return ignored(`Failed to load ${noun} ${name}, ignoring: Unit name ${name} ${reason}.`)
+  return ignoredValue(`Failed to load ${noun} ${name}, ignoring: Unit name ${name} ${reason}.`)
 }
 
 /** Matches specifiers that are not allowed in unit names, mostly those that expand to paths. */
@@ -60,15 +62,17 @@ const oneName =
   (parse: (name: string, input: ValueInput) => ParsedValue): ValueParser =>
   (input) => {
     const name = expandName(input, input.value)
-    return name.ok ? parse(name.value, input) : ignored(specifierFinding(input.value, name.error))
+    return name.ok ? parse(name.value, input) : ignoredValue(specifierErrorFinding(input.value, name.error))
   }
 
 const triggeredUnit = oneName((name, { unitName, value }) => {
   const hasType = unitTypes.some((type) => type === /^[^/]+\.([a-z]+)$/.exec(name)?.[1])
-  if (!hasType) return ignored(`Unit type not valid, ignoring: ${value}`)
-  if (name === unitName) return ignored(`Units cannot trigger themselves, ignoring: ${value}`)
+  if (!hasType) return ignoredValue(`Unit type not valid, ignoring: ${value}`)
+  if (name === unitName) return ignoredValue(`Units cannot trigger themselves, ignoring: ${value}`)
   const unit = resolveDependency(unitName, name)
-  return unit === undefined ? ignored(`Failed to add trigger on ${name}, ignoring: Invalid argument`) : accepted(unit)
+  return unit === undefined
+    ? ignoredValue(`Failed to add trigger on ${name}, ignoring: Invalid argument`)
+    : acceptedValue(unit)
 })
 
 /** Builds a parser for a condition: the prefixes `|` and `!`, then the parameter. */
@@ -81,9 +85,13 @@ const condition =
   }
 
 export const dependencyParsers: ValueParsers = {
-  'unit names': ofNames(eachWord(plainRawWords, checkDependency)),
+  'unit names': ofNames(createWordListParser(unquotedKeepEscapesSyntax, checkDependency)),
   'socket names': ofNames(
-    eachWord(plainWords, checkSocket, ({ value }) => `Trailing garbage in sockets, ignoring: ${value}`),
+    createWordListParser(
+      unquotedWordSyntax,
+      checkSocket,
+      ({ value }) => `Trailing garbage in sockets, ignoring: ${value}`,
+    ),
   ),
   condition: condition(/^(?:\|[ \t\n\r]*)?(?:![ \t\n\r]*)?/, (_key, parameter) => parameter),
   // White space after `!` is part of a path.
@@ -92,12 +100,12 @@ export const dependencyParsers: ValueParsers = {
     const failure = `Failed to assign slice ${name} to unit ${unitName}, ignoring: Invalid argument`
     // A slice's parent follows from its name and cannot be set.
     const isAssignable = name.endsWith('.slice') && section !== 'Slice'
-    return unloadable('slice unit', name) ?? (isAssignable ? accepted(name) : ignored(failure))
+    return unloadable('slice unit', name) ?? (isAssignable ? acceptedValue(name) : ignoredValue(failure))
   }),
   'service name': oneName((name, { value }) => {
-    if (!name.endsWith('.service')) return ignored(`Unit must be of type service, ignoring: ${value}`)
-    return unloadable('unit', name) ?? accepted(name)
+    if (!name.endsWith('.service')) return ignoredValue(`Unit must be of type service, ignoring: ${value}`)
+    return unloadable('unit', name) ?? acceptedValue(name)
   }),
   'unit name': (input) =>
-    input.isSet ? ignored(`Multiple units to trigger specified, ignoring: ${input.value}`) : triggeredUnit(input),
+    input.isSet ? ignoredValue(`Multiple units to trigger specified, ignoring: ${input.value}`) : triggeredUnit(input),
 }

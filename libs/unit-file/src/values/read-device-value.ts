@@ -2,22 +2,28 @@
  * Parsers for the cgroup options about devices, ports, interfaces and BPF programs, as in systemd 252 and with its
  * messages.
  */
-import { colonFields, firstWord, plainWords, quotedWords, wordSet } from '../syntax/words.ts'
+import {
+  colonSeparatedSyntax,
+  extractFirstWord,
+  quotedWordSyntax,
+  unquotedWordSyntax,
+  wordSet,
+} from '../syntax/words.ts'
 import { isAddressPrefix, isInterfaceName, isPortRange } from './address.ts'
 import { parseInteger, parseSize, parseTimeSpan } from './scalars.ts'
 import {
-  accepted,
+  acceptedValue,
   acceptOrIgnore,
   checkAnyPath,
-  eachWord,
+  createWordListParser,
   expandPath,
-  ignored,
+  ignoredValue,
   type ParsedValue,
   type TextOrFinding,
-  trailingGarbage,
+  trailingGarbageMessage,
   type ValueInput,
   type ValueParsers,
-  warning,
+  warningFinding,
 } from './value-parser.ts'
 
 /**
@@ -32,14 +38,15 @@ function deviceAndValue(
   complaintAbout: (rest: string) => string | undefined,
 ): ParsedValue {
   const { value } = input
-  const first = firstWord(value, 0, quotedWords)
-  if (!first.ok) return ignored(`Failed to extract ${nouns.join(' and ')} from '${value}', ignoring.`, 'bad-syntax')
+  const first = extractFirstWord(value, 0, quotedWordSyntax)
+  if (!first.ok)
+    return ignoredValue(`Failed to extract ${nouns.join(' and ')} from '${value}', ignoring.`, 'bad-syntax')
   const rest = value.slice(first.value?.rest ?? value.length)
-  if (rest === '') return ignored(`Invalid ${nouns.join(' or ')} specified in '${value}', ignoring.`)
+  if (rest === '') return ignoredValue(`Invalid ${nouns.join(' or ')} specified in '${value}', ignoring.`)
   const path = expandPath(input, first.value?.word ?? '', "'", checkAnyPath)
-  if (typeof path !== 'string') return ignored(path)
+  if (typeof path !== 'string') return ignoredValue(path)
   const complaint = complaintAbout(rest)
-  return complaint === undefined ? accepted(`${path} ${rest}`) : ignored(complaint)
+  return complaint === undefined ? acceptedValue(`${path} ${rest}`) : ignoredValue(complaint)
 }
 
 /** Whether the key is a legacy one that `IO…=` replaced. */
@@ -50,7 +57,7 @@ function checkDevice(key: string, device: string): TextOrFinding {
   if (/^(?:block|char)-/.test(device)) return device
   const path = checkAnyPath(key, device)
   if (typeof path !== 'string' || /^\/(?:dev|run\/systemd\/inaccessible)(?:$|\/[^/])/.test(path)) return path
-  return warning(`Invalid device node path '${path}', ignoring.`, 'bad-path')
+  return warningFinding(`Invalid device node path '${path}', ignoring.`, 'bad-path')
 }
 
 const attachTypes = wordSet(`ingress egress sock_create sock_ops device bind4 bind6 connect4 connect6 post_bind4
@@ -74,41 +81,41 @@ export const deviceParsers: ValueParsers = {
       parseTimeSpan(rest) === undefined ? `Failed to parse timer value, ignoring: ${rest}` : undefined,
     ),
   'device and access': (input) => {
-    const first = firstWord(input.value, 0, quotedWords)
+    const first = extractFirstWord(input.value, 0, quotedWordSyntax)
     if (!first.ok || first.value === undefined) {
-      return ignored(`Failed to extract device path and rights from '${input.value}', ignoring.`, 'bad-syntax')
+      return ignoredValue(`Failed to extract device path and rights from '${input.value}', ignoring.`, 'bad-syntax')
     }
     const path = expandPath(input, first.value.word, "'", checkDevice)
-    if (typeof path !== 'string') return ignored(path)
+    if (typeof path !== 'string') return ignoredValue(path)
     const rights = input.value.slice(first.value.rest)
-    if (!/^[rwm]*$/.test(rights)) return ignored(`Invalid device rights '${rights}', ignoring.`)
-    return accepted(rights === '' ? path : `${path} ${rights}`)
+    if (!/^[rwm]*$/.test(rights)) return ignoredValue(`Invalid device rights '${rights}', ignoring.`)
+    return acceptedValue(rights === '' ? path : `${path} ${rights}`)
   },
-  'address prefixes': eachWord(plainWords, (word) =>
+  'address prefixes': createWordListParser(unquotedWordSyntax, (word) =>
     /^(?:any|localhost|link-local|multicast)$/.test(word) || isAddressPrefix(word)
       ? word
-      : warning(`Address prefix is invalid, ignoring assignment: ${word}`),
+      : warningFinding(`Address prefix is invalid, ignoring assignment: ${word}`),
   ),
   interfaces: (input) => {
     const deny = input.value.startsWith('~') ? '~' : ''
     const check = (word: string) =>
-      isInterfaceName(word) ? deny + word : warning(`Invalid interface name, ignoring: ${word}`)
-    const parse = eachWord(quotedWords, check, () => trailingGarbage(input))
+      isInterfaceName(word) ? deny + word : warningFinding(`Invalid interface name, ignoring: ${word}`)
+    const parse = createWordListParser(quotedWordSyntax, check, () => trailingGarbageMessage(input))
     return parse({ ...input, value: input.value.slice(deny.length) })
   },
   // `[ipv4|ipv6:][tcp|udp:]any|PORT|PORT-PORT`
   'socket bind rules': ({ key, value }) => {
     const ports = value.replace(/^(?:ipv4|ipv6)(?::|$)/, '').replace(/^(?:tcp|udp)(?::|$)/, '')
     const isRule = (ports === '' && !value.endsWith(':')) || ports === 'any' || isPortRange(ports)
-    return isRule ? accepted(value) : ignored(`Unable to parse ${key}= assignment, ignoring: ${value}`)
+    return isRule ? acceptedValue(value) : ignoredValue(`Unable to parse ${key}= assignment, ignoring: ${value}`)
   },
   // `BPFProgram=`
   'type:path': (input) => {
     const { key, value } = input
-    const first = firstWord(value, 0, colonFields)
+    const first = extractFirstWord(value, 0, colonSeparatedSyntax)
     const { word = '', rest = value.length } = (first.ok && first.value) || {}
-    if (rest >= value.length) return ignored(`Invalid syntax in ${key}=, ignoring: ${value}`, 'bad-syntax')
-    if (!attachTypes.has(word)) return ignored(`Unknown BPF attach type=${word}, ignoring: ${value}`)
+    if (rest >= value.length) return ignoredValue(`Invalid syntax in ${key}=, ignoring: ${value}`, 'bad-syntax')
+    if (!attachTypes.has(word)) return ignoredValue(`Unknown BPF attach type=${word}, ignoring: ${value}`)
     return acceptOrIgnore(expandPath(input, value.slice(rest), "'"), `${word}:`)
   },
 }

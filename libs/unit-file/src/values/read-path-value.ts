@@ -1,39 +1,39 @@
 /** Parsers for paths, path lists and listen addresses, as in systemd 252 and with its messages. */
-import { colonFields, nextField, quotedWords, wordsUntilError } from '../syntax/words.ts'
+import { colonSeparatedSyntax, extractNextField, quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import { isNetlinkAddress, listenAddressKind } from './address.ts'
 import {
-  accepted,
+  acceptedValue,
   acceptOrIgnore,
   checkAbsolutePath,
-  eachWord,
+  createWordListParser,
   expandPath,
-  ignored,
+  fatalValue,
+  ignoredValue,
   type ParsedValue,
-  refused,
-  specifierFinding,
+  specifierErrorFinding,
   type TextOrFinding,
   type ValueInput,
   type ValueParsers,
-  warning,
-  withSpecifiers,
+  warningFinding,
+  withExpandedSpecifiers,
 } from './value-parser.ts'
 
 /** Parses a path whose errors refuse the unit. @param shown how systemd's message about specifiers names the path */
 function requiredPath({ key, value, expand }: ValueInput, shown: string): ParsedValue {
   const text = expand(value)
-  const path = text.ok ? checkAbsolutePath(key, text.value, '') : specifierFinding(shown, text.error, 'refused')
-  return typeof path === 'string' ? accepted(path) : refused(path)
+  const path = text.ok ? checkAbsolutePath(key, text.value, '') : specifierErrorFinding(shown, text.error, 'refused')
+  return typeof path === 'string' ? acceptedValue(path) : fatalValue(path)
 }
 
-const onePath = withSpecifiers((text, { key }) => acceptOrIgnore(checkAbsolutePath(key, text)))
+const onePath = withExpandedSpecifiers((text, { key }) => acceptOrIgnore(checkAbsolutePath(key, text)))
 
-const pidFile = withSpecifiers((text, { key }) => {
+const pidFile = withExpandedSpecifiers((text, { key }) => {
   const path = checkAbsolutePath(key, text.startsWith('/') ? text : `/run/${text}`)
   if (typeof path !== 'string') return { findings: [path], stop: 'error' }
-  return accepted(path.replace(/^\/var\/run\//, '/run/'))
+  return acceptedValue(path.replace(/^\/var\/run\//, '/run/'))
 })
 
-const pathList = eachWord(quotedWords, (word, { key }) => checkAbsolutePath(key, word))
+const pathList = createWordListParser(quotedWordSyntax, (word, { key }) => checkAbsolutePath(key, word))
 
 /** Checks a path after the prefixes `-` (need not exist) and `+` (below the root directory), as far as allowed. */
 function checkPrefixedPath(prefixes: RegExp, key: string, text: string): TextOrFinding {
@@ -52,35 +52,35 @@ export const pathParsers: ValueParsers = {
   'path, ~ or - prefix': (input) => {
     const { key, value, expand } = input
     const written = value.replace(/^-/, '')
-    if (written === '~') return accepted(value)
+    if (written === '~') return acceptedValue(value)
     const shown = `working directory path '${written}'`
     if (written === value) return requiredPath(input, shown)
     const text = expand(written)
-    return acceptOrIgnore(text.ok ? checkAbsolutePath(key, text.value) : specifierFinding(shown, text.error), '-')
+    return acceptOrIgnore(text.ok ? checkAbsolutePath(key, text.value) : specifierErrorFinding(shown, text.error), '-')
   },
-  'path with - prefix': withSpecifiers((text, { key }) => acceptOrIgnore(checkPrefixedPath(/^-/, key, text))),
+  'path with - prefix': withExpandedSpecifiers((text, { key }) => acceptOrIgnore(checkPrefixedPath(/^-/, key, text))),
   paths: (input) => {
     if (input.key === 'IPIngressFilterPath' || input.key === 'IPEgressFilterPath') return onePath(input)
     const parsed = pathList(input)
     if (input.key !== 'Symlinks' || parsed.findings.length === 0) return parsed
     // For `Symlinks=`, an invalid path discards the rest of the line.
-    const { words } = wordsUntilError(input.value, quotedWords)
+    const { words } = wordsUntilError(input.value, quotedWordSyntax)
     const invalid = words.findIndex((word) => typeof expandPath(input, word, "'") !== 'string')
     const values = parsed.values?.slice(0, invalid === -1 ? undefined : invalid) ?? []
     return { values, findings: parsed.findings.slice(0, 1) }
   },
-  'paths with - and + prefixes': eachWord(
-    quotedWords,
+  'paths with - and + prefixes': createWordListParser(
+    quotedWordSyntax,
     (word, { key }) => checkPrefixedPath(/^-?\+?/, key, word),
     ({ value }) => `Failed to extract first word, ignoring: ${value}`,
-    specifierFinding,
+    specifierErrorFinding,
   ),
   // The paths before an invalid one are kept.
   'paths, colon separated': (input) => {
     const values: string[] = []
-    const unsplittable = warning(`Failed to extract first word, ignoring: ${input.value}`, 'bad-syntax')
+    const unsplittable = warningFinding(`Failed to extract first word, ignoring: ${input.value}`, 'bad-syntax')
     for (let start = 0; ; ) {
-      const field = nextField(input.value, start, colonFields)
+      const field = extractNextField(input.value, start, colonSeparatedSyntax)
       if (!field.ok) return { values, findings: [unsplittable] }
       const path = expandPath(input, field.value.word, "'")
       if (typeof path !== 'string') return { values, findings: [path] }
@@ -89,13 +89,13 @@ export const pathParsers: ValueParsers = {
       start = field.value.rest
     }
   },
-  'listen address': withSpecifiers((text, { key, value }) => {
-    const badAddress = ignored(`Failed to parse address value in '${text}', ignoring: Invalid argument`)
-    if (key === 'ListenNetlink') return isNetlinkAddress(text) ? accepted(text) : badAddress
+  'listen address': withExpandedSpecifiers((text, { key, value }) => {
+    const badAddress = ignoredValue(`Failed to parse address value in '${text}', ignoring: Invalid argument`)
+    if (key === 'ListenNetlink') return isNetlinkAddress(text) ? acceptedValue(text) : badAddress
     if (!/^Listen(?:Stream|Datagram|SequentialPacket)$/.test(key)) return acceptOrIgnore(checkAbsolutePath(key, text))
     const kind = listenAddressKind(text)
     if (kind === undefined) return badAddress
-    if (kind === 'unix' || key !== 'ListenSequentialPacket') return accepted(text)
-    return ignored(`Address family not supported, ignoring: ${value}`)
+    if (kind === 'unix' || key !== 'ListenSequentialPacket') return acceptedValue(text)
+    return ignoredValue(`Address family not supported, ignoring: ${value}`)
   }),
 }

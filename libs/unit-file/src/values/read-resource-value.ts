@@ -1,7 +1,7 @@
 /** Parsers for resource limits, CPU sets and NUMA nodes, as in systemd 252 and with its messages. */
 
 import { ok } from '@cluster/prelude'
-import { quotedWords, wordsUntilError } from '../syntax/words.ts'
+import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import {
   parseInteger,
   parseMicroseconds,
@@ -13,14 +13,14 @@ import {
 } from './scalars.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
-  accepted,
-  error,
-  ignored,
+  acceptedValue,
+  errorFinding,
+  ignoredValue,
   type ParsedValue,
   type ValueInput,
   type ValueParsers,
-  warning,
-  withSpecifiers,
+  warningFinding,
+  withExpandedSpecifiers,
 } from './value-parser.ts'
 
 /** UINT64_MAX, which systemd reserves for "no limit" and rejects as a number. */
@@ -52,22 +52,25 @@ const wrapsAround = 4_294_967_295
 
 /** A list of CPU numbers and ranges. */
 function cpuList(text: string, { key }: ValueInput): ParsedValue {
-  const words = wordsUntilError(text, { ...quotedWords, separators: ', \t\n\r' })
+  const words = wordsUntilError(text, { ...quotedWordSyntax, separators: ', \t\n\r' })
   const values: string[] = []
   const findings: ValueFinding[] = []
   for (const word of words.words) {
     const [first = '', last = first, ...more] = word.split('-')
     const low = parseUnsigned(first)
     const high = parseUnsigned(last)
-    if (!low.ok || !high.ok || more.length > 0) return ignored(error(`Failed to parse CPU affinity '${word}'`))
+    if (!low.ok || !high.ok || more.length > 0)
+      return ignoredValue(errorFinding(`Failed to parse CPU affinity '${word}'`))
     if (low.value > high.value) {
-      findings.push(warning(`Range '${word}' is invalid, ${low.value} > ${high.value}, ignoring.`))
+      findings.push(warningFinding(`Range '${word}' is invalid, ${low.value} > ${high.value}, ignoring.`))
     } else if (high.value >= cpusMax && high.value !== wrapsAround) {
-      return { findings: [...findings, error(`Cannot add CPU ${high.value} to set: Numerical result out of range`)] }
+      return {
+        findings: [...findings, errorFinding(`Cannot add CPU ${high.value} to set: Numerical result out of range`)],
+      }
     } else values.push(word)
   }
   if (words.error === undefined) return { values, findings }
-  return { findings: [...findings, error(`Invalid value for ${key}: ${text}`)] }
+  return { findings: [...findings, errorFinding(`Invalid value for ${key}: ${text}`)] }
 }
 
 /** Whether the value is a percentage of at most 100%. */
@@ -77,42 +80,48 @@ const isShare = (value: string): boolean => (parsePermyriad(value) ?? Infinity) 
 export const resourceParsers: ValueParsers = {
   'size, base 1024': ({ value }) => {
     const size = parseSize(value)
-    return size.ok ? accepted(value) : ignored(`Failed to parse size value '${value}', ignoring: ${size.error.message}`)
+    return size.ok
+      ? acceptedValue(value)
+      : ignoredValue(`Failed to parse size value '${value}', ignoring: ${size.error.message}`)
   },
   'memory size, percent or infinity': ({ key, value }) => {
-    if (value === 'infinity') return accepted(value)
+    if (value === 'infinity') return acceptedValue(value)
     const size = isShare(value) ? ok(BigInt(parsePermyriad(value) ?? 0)) : parseSize(value)
-    if (!size.ok) return ignored(`Invalid memory limit '${value}', ignoring: ${size.error.message}`)
+    if (!size.ok) return ignoredValue(`Invalid memory limit '${value}', ignoring: ${size.error.message}`)
     const isInRange = size.value < infinite && (size.value > 0n || /Low$|Min$|^MemorySwapMax$/.test(key))
-    return isInRange ? accepted(value) : ignored(`Memory limit '${value}' out of range, ignoring.`)
+    return isInRange ? acceptedValue(value) : ignoredValue(`Memory limit '${value}' out of range, ignoring.`)
   },
   'unsigned integer, percent or infinity': ({ value }) => {
-    if (value === 'infinity' || isShare(value)) return accepted(value)
+    if (value === 'infinity' || isShare(value)) return acceptedValue(value)
     const count = parseUnsigned64(value)
-    if (!count.ok) return ignored(`Invalid maximum tasks value '${value}', ignoring: ${count.error.message}`)
+    if (!count.ok) return ignoredValue(`Invalid maximum tasks value '${value}', ignoring: ${count.error.message}`)
     const isInRange = count.value > 0n && count.value < infinite
-    return isInRange ? accepted(value) : ignored(`Maximum tasks value '${value}' out of range, ignoring.`)
+    return isInRange ? acceptedValue(value) : ignoredValue(`Maximum tasks value '${value}' out of range, ignoring.`)
   },
   percent: ({ key, value }) => {
     // `CPUQuota=` may exceed 100%.
-    if (key === 'CPUQuota' ? (parsePermyriad(value) ?? 0) > 0 : isShare(value)) return accepted(value)
-    if (key === 'CPUQuota') return ignored(`Invalid CPU quota '${value}', ignoring.`)
-    return ignored(`Failed to parse ${key}=, ignoring: ${value}`)
+    if (key === 'CPUQuota' ? (parsePermyriad(value) ?? 0) > 0 : isShare(value)) return acceptedValue(value)
+    if (key === 'CPUQuota') return ignoredValue(`Invalid CPU quota '${value}', ignoring.`)
+    return ignoredValue(`Failed to parse ${key}=, ignoring: ${value}`)
   },
   // One limit, or `SOFT:HARD`.
   limit: ({ key, value }) => {
     const colon = value.indexOf(':')
     const soft = parseLimit(key, colon === -1 ? value : value.slice(0, colon))
     const hard = colon === -1 ? soft : parseLimit(key, value.slice(colon + 1))
-    if (soft === undefined || hard === undefined) return ignored(`Failed to parse resource value, ignoring: ${value}`)
-    if (soft > hard) return ignored(`Soft resource limit chosen higher than hard limit, ignoring: ${value}`)
-    return accepted(value)
+    if (soft === undefined || hard === undefined)
+      return ignoredValue(`Failed to parse resource value, ignoring: ${value}`)
+    if (soft > hard) return ignoredValue(`Soft resource limit chosen higher than hard limit, ignoring: ${value}`)
+    return acceptedValue(value)
   },
-  'cpu list': withSpecifiers(cpuList),
-  'cpu list or numa': (input) => (input.value === 'numa' ? accepted('numa') : withSpecifiers(cpuList)(input)),
+  'cpu list': withExpandedSpecifiers(cpuList),
+  'cpu list or numa': (input) =>
+    input.value === 'numa' ? acceptedValue('numa') : withExpandedSpecifiers(cpuList)(input),
   'node list': (input) => {
-    const parsed = input.value === 'all' ? accepted('all') : cpuList(input.value, input)
+    const parsed = input.value === 'all' ? acceptedValue('all') : cpuList(input.value, input)
     if (parsed.values !== undefined) return parsed
-    return { findings: [...parsed.findings, warning(`Failed to parse NUMA node mask, ignoring: ${input.value}`)] }
+    return {
+      findings: [...parsed.findings, warningFinding(`Failed to parse NUMA node mask, ignoring: ${input.value}`)],
+    }
   },
 }

@@ -5,17 +5,17 @@
 
 import { isNormalizedPath } from '../names/path-text.ts'
 import {
-  colonFields,
-  escapedColonFields,
-  type Field,
-  firstWord,
-  nextField,
-  plainWords,
-  quotedRawWords,
-  quotedWords,
+  cEscapedColonSyntax,
+  colonSeparatedSyntax,
+  type ExtractedField,
+  type ExtractedWord,
+  extractFirstWord,
+  extractNextField,
+  quotedKeepEscapesSyntax,
+  quotedWordSyntax,
   splitWords,
   unescapeText,
-  type Word,
+  unquotedWordSyntax,
   wordSet,
   wordsUntilError,
 } from '../syntax/words.ts'
@@ -23,23 +23,23 @@ import { parseBoolean, parseInteger } from './scalars.ts'
 import { errnoNames, systemCallGroups, systemCalls } from './system-calls.ts'
 import type { ValueFinding } from './unit-message.ts'
 import {
-  accepted,
+  acceptedValue,
   acceptOrIgnore,
   checkAbsolutePath,
   checkRelativePath,
-  eachWord,
+  createSingleValueParser,
+  createWordListParser,
   expandPath,
-  ignored,
-  invalidSyntax,
+  fatalValue,
+  ignoredValue,
+  invalidSyntaxMessage,
   type ParsedValue,
-  refused,
-  singleValue,
-  specifierFinding,
+  specifierErrorFinding,
   type TextOrFinding,
   type ValueInput,
   type ValueParser,
   type ValueParsers,
-  warning,
+  warningFinding,
 } from './value-parser.ts'
 
 /**
@@ -48,7 +48,7 @@ import {
  * @param check returns undefined for a word that is skipped silently
  */
 function readTuples(input: ValueInput, check: (tuple: string) => TextOrFinding | undefined): ParsedValue {
-  const { words, error: broken } = wordsUntilError(input.value, quotedRawWords)
+  const { words, error: broken } = wordsUntilError(input.value, quotedKeepEscapesSyntax)
   const values: string[] = []
   const findings: ValueFinding[] = []
   for (const tuple of words) {
@@ -60,7 +60,9 @@ function readTuples(input: ValueInput, check: (tuple: string) => TextOrFinding |
     }
   }
   if (broken !== undefined) {
-    findings.push(warning(`Invalid syntax ${input.key}=${input.value}, ignoring: Invalid argument`, 'bad-syntax'))
+    findings.push(
+      warningFinding(`Invalid syntax ${input.key}=${input.value}, ignoring: Invalid argument`, 'bad-syntax'),
+    )
   }
   return { values, findings }
 }
@@ -70,15 +72,15 @@ const relativeDirectories: ValueParser = (input) =>
   readTuples(input, (tuple) => {
     const { key } = input
     const [source, link = ''] = firstParts(tuple, 2) ?? []
-    if (source === undefined) return warning(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
+    if (source === undefined) return warningFinding(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
     const path = expandPath(input, source, '"', checkRelativePath)
     if (typeof path !== 'string') return path
     if (/^private(?:\/|$)/.test(path)) {
-      return warning(`${key}= path can't be 'private', ignoring assignment: ${tuple}`, 'bad-path')
+      return warningFinding(`${key}= path can't be 'private', ignoring assignment: ${tuple}`, 'bad-path')
     }
     if (link === '') return path
     if (key === 'ConfigurationDirectory') {
-      return warning(`Destination parameter is not supported for ConfigurationDirectory, ignoring: ${tuple}`)
+      return warningFinding(`Destination parameter is not supported for ConfigurationDirectory, ignoring: ${tuple}`)
     }
     const destination = expandPath(input, link, '"', checkRelativePath)
     return typeof destination === 'string' ? `${path}:${destination}` : destination
@@ -88,7 +90,7 @@ const relativeDirectories: ValueParser = (input) =>
 function firstParts(text: string, count: number): readonly string[] | undefined {
   const parts: string[] = []
   for (let start = 0; parts.length < count; ) {
-    const part = firstWord(text, start, escapedColonFields)
+    const part = extractFirstWord(text, start, cEscapedColonSyntax)
     if (!part.ok) return undefined
     if (part.value === undefined) return parts
     parts.push(part.value.word)
@@ -97,30 +99,30 @@ function firstParts(text: string, count: number): readonly string[] | undefined 
   return parts
 }
 
-const bindFields = { ...quotedWords, separators: ': \t\n\r' }
+const bindFields = { ...quotedWordSyntax, separators: ': \t\n\r' }
 
 /** `BindPaths=`: `[-]source[:destination[:rbind|norbind]]`; every blank and colon counts. */
 const bindPaths: ValueParser = (input) => {
   const { key, value } = input
   const values: string[] = []
   const findings: ValueFinding[] = []
-  const lost = (text: string): ParsedValue => ({ values, findings: [...findings, warning(text, 'bad-syntax')] })
+  const lost = (text: string): ParsedValue => ({ values, findings: [...findings, warningFinding(text, 'bad-syntax')] })
   /** The source and destination of the current mount, as far as they have been read. */
   let paths: readonly string[] = []
   for (let start: number | undefined = 0; start !== undefined; ) {
     if (paths.length === 2) {
-      const options = firstWord(value, start, quotedWords)
+      const options = extractFirstWord(value, start, quotedWordSyntax)
       if (!options.ok) return lost(`Failed to parse ${key}: ${value}`)
-      const { word = '', rest = value.length }: Partial<Word> = options.value ?? {}
+      const { word = '', rest = value.length }: Partial<ExtractedWord> = options.value ?? {}
       start = rest < value.length ? rest : undefined
       if (/^(?:|rbind|norbind)$/.test(word)) values.push([...paths, word].join(':'))
-      else findings.push(warning(`Invalid option string, ignoring setting: ${word}`))
+      else findings.push(warningFinding(`Invalid option string, ignoring setting: ${word}`))
       paths = []
       continue
     }
-    const field = nextField(value, start, bindFields)
+    const field = extractNextField(value, start, bindFields)
     if (!field.ok) return lost(`Failed to parse ${key}, ignoring: ${value}`)
-    const { word, separator, rest }: Field = field.value
+    const { word, separator, rest }: ExtractedField = field.value
     start = separator === undefined ? undefined : rest
     const path = expandPath(input, word, '"', paths.length === 0 ? checkBindSource : checkAbsolutePath)
     if (typeof path !== 'string') findings.push(path)
@@ -134,12 +136,12 @@ const checkBindSource = (key: string, path: string): TextOrFinding => checkAbsol
 
 /** `TemporaryFileSystem=`: `path[:options]`. */
 const temporaryFileSystems: ValueParser = (input) => {
-  const unsplittable = (text: string) => warning(`Failed to extract first word, ignoring: ${text}`, 'bad-syntax')
-  const { words, error: broken } = wordsUntilError(input.value, quotedWords)
+  const unsplittable = (text: string) => warningFinding(`Failed to extract first word, ignoring: ${text}`, 'bad-syntax')
+  const { words, error: broken } = wordsUntilError(input.value, quotedWordSyntax)
   const values: string[] = []
   const findings: ValueFinding[] = []
   for (const word of words) {
-    const field = nextField(word, 0, colonFields)
+    const field = extractNextField(word, 0, colonSeparatedSyntax)
     const path = field.ok ? expandPath(input, field.value.word, "'") : unsplittable(word)
     if (typeof path === 'string') values.push(word)
     else findings.push(path)
@@ -159,18 +161,18 @@ const images: ValueParser = (input) => {
   const findings: ValueFinding[] = []
   const parsed = readTuples(input, (tuple) => {
     const paths = firstParts(tuple, pathCount)
-    if (paths === undefined) return warning(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
+    if (paths === undefined) return warningFinding(`Invalid syntax in ${key}=, ignoring: ${tuple}`, 'bad-syntax')
     const [source, second = ''] = paths
     if (source === undefined) return undefined
     const image = expandPath(input, source.replace(/^-/, ''), '"')
     if (typeof image !== 'string') return image
     if (pathCount === 2) {
-      if (second === '') return warning(`Missing destination in ${key}, ignoring: ${value}`)
+      if (second === '') return warningFinding(`Missing destination in ${key}, ignoring: ${value}`)
       const destination = expandPath(input, second, '"')
       if (typeof destination !== 'string') return destination
     }
     const parts = firstParts(tuple, Infinity)
-    if (parts === undefined) return warning(`Failed to parse ${key}: ${tuple}`, 'bad-syntax')
+    if (parts === undefined) return warningFinding(`Failed to parse ${key}: ${tuple}`, 'bad-syntax')
     for (const finding of partitionFindings(input, parts.slice(pathCount))) findings.push(finding)
     return tuple
   })
@@ -185,8 +187,8 @@ function partitionFindings(input: ValueInput, parts: readonly string[]): readonl
     const options = second ?? first
     const text = input.expand(options)
     if (second !== undefined && !partitions.has(first)) {
-      findings.push(warning(`Invalid partition name ${first}, ignoring`))
-    } else if (!text.ok) findings.push(specifierFinding(options, text.error))
+      findings.push(warningFinding(`Invalid partition name ${first}, ignoring`))
+    } else if (!text.ok) findings.push(specifierErrorFinding(options, text.error))
   }
   return findings
 }
@@ -198,26 +200,28 @@ const isCredentialName = (name: string): boolean => name !== '.' && name !== '..
 const credential =
   (parse: (id: string, rest: string, input: ValueInput) => ParsedValue): ValueParser =>
   (input) => {
-    const field = nextField(input.value, 0, colonFields)
-    if (!field.ok) return ignored(invalidSyntax(input), 'bad-syntax')
+    const field = extractNextField(input.value, 0, colonSeparatedSyntax)
+    if (!field.ok) return ignoredValue(invalidSyntaxMessage(input), 'bad-syntax')
     const id = input.expand(field.value.word)
-    if (!id.ok) return ignored(specifierFinding(`"${field.value.word}"`, id.error))
-    if (!isCredentialName(id.value)) return ignored(`Credential name "${id.value}" not valid, ignoring.`)
+    if (!id.ok) return ignoredValue(specifierErrorFinding(`"${field.value.word}"`, id.error))
+    if (!isCredentialName(id.value)) return ignoredValue(`Credential name "${id.value}" not valid, ignoring.`)
     return parse(id.value, input.value.slice(field.value.rest), input)
   }
 
 function checkCredentialSource(_key: string, source: string): TextOrFinding {
   const isValid = source.startsWith('/') ? isNormalizedPath(source) : isCredentialName(source)
-  return isValid ? source : warning(`Credential source "${source}" not valid, ignoring.`)
+  return isValid ? source : warningFinding(`Credential source "${source}" not valid, ignoring.`)
 }
 
 /** `SetCredential=`: `id:text`. */
 const credentialText = credential((_id, text, { key, value }) => {
   if (key === 'SetCredentialEncrypted') {
-    return isBase64(text) ? accepted(value) : ignored('Encrypted credential data not valid Base64 data, ignoring.')
+    return isBase64(text)
+      ? acceptedValue(value)
+      : ignoredValue('Encrypted credential data not valid Base64 data, ignoring.')
   }
-  if (unescapeText(text, 'allowed') !== undefined) return accepted(value)
-  return ignored(`Can't unescape "${text}", ignoring: Invalid argument`)
+  if (unescapeText(text, 'allowed') !== undefined) return acceptedValue(value)
+  return ignoredValue(`Can't unescape "${text}", ignoring: Invalid argument`)
 })
 
 const isBase64 = (text: string): boolean =>
@@ -239,12 +243,12 @@ function checkSystemCall(word: string, { key, value }: ValueInput): TextOrFindin
   const isDenied = value.startsWith('~')
   const [name = '', errno] = key === 'SystemCallLog' ? [word] : word.split(/:(.*)/s)
   if (errno !== undefined) {
-    if (name === '' || !isErrnoOrKill(errno)) return warning(`Failed to parse syscall:errno, ignoring: ${word}`)
-    if (!isDenied) return warning(`Allow-listed system calls cannot take error number, ignoring: ${word}`)
+    if (name === '' || !isErrnoOrKill(errno)) return warningFinding(`Failed to parse syscall:errno, ignoring: ${word}`)
+    if (!isDenied) return warningFinding(`Allow-listed system calls cannot take error number, ignoring: ${word}`)
   }
   if (systemCalls.has(name) || systemCallGroups.has(name)) return isDenied ? `~${word}` : word
   const complaint = name.startsWith('@') ? 'Unknown system call group' : 'Failed to parse system call'
-  return warning(`${complaint}, ignoring: ${name}`)
+  return warningFinding(`${complaint}, ignoring: ${name}`)
 }
 
 /** The parsers by option type. */
@@ -255,10 +259,10 @@ export const sandboxParsers: ValueParsers = {
   images,
   // `RootImageOptions=`: `[partition:]options`.
   'mount options': (input) => {
-    const words = splitWords(input.value, quotedRawWords)
+    const words = splitWords(input.value, quotedKeepEscapesSyntax)
     const pairs = words.ok ? words.value.map((word) => firstParts(word, 3)) : []
     if (!words.ok || pairs.some((pair) => pair === undefined || pair.length > 2)) {
-      return ignored(`Failed to parse ${input.key}, ignoring: ${input.value}`)
+      return ignoredValue(`Failed to parse ${input.key}, ignoring: ${input.value}`)
     }
     return { values: words.value, findings: pairs.flatMap((pair) => partitionFindings(input, pair ?? [])) }
   },
@@ -266,52 +270,57 @@ export const sandboxParsers: ValueParsers = {
   label: ({ value, expand }) => {
     const written = value.replace(/^-/, '')
     const text = expand(written)
-    if (text.ok) return accepted(value)
-    if (written !== value) return ignored(specifierFinding(`'${written}'`, text.error))
-    return refused(specifierFinding(`'${written}'`, text.error, 'refused'))
+    if (text.ok) return acceptedValue(value)
+    if (written !== value) return ignoredValue(specifierErrorFinding(`'${written}'`, text.error))
+    return fatalValue(specifierErrorFinding(`'${written}'`, text.error, 'refused'))
   },
   'id:path': credential((id, source, input) =>
-    source === '' ? accepted(id) : acceptOrIgnore(expandPath(input, source, '"', checkCredentialSource), `${id}:`),
+    source === '' ? acceptedValue(id) : acceptOrIgnore(expandPath(input, source, '"', checkCredentialSource), `${id}:`),
   ),
   'id:text': (input) =>
-    /^(?:[^:\\]|\\.)*:./s.test(input.value) ? credentialText(input) : ignored(invalidSyntax(input), 'bad-syntax'),
-  base64: singleValue('Failed to decode base64 data', isBase64),
+    /^(?:[^:\\]|\\.)*:./s.test(input.value)
+      ? credentialText(input)
+      : ignoredValue(invalidSyntaxMessage(input), 'bad-syntax'),
+  base64: createSingleValueParser('Failed to decode base64 data', isBase64),
   'path or hex': ({ value }) => {
-    if (value.startsWith('/')) return accepted(value)
+    if (value.startsWith('/')) return acceptedValue(value)
     const digits = value.replaceAll(/[ \t\n\r]/g, '')
-    if (!/^(?:[\da-fA-F]{2})+$/.test(digits)) return ignored(`Failed to decode RootHash=, ignoring: ${value}`)
-    return digits.length >= 32 ? accepted(digits) : ignored(`RootHash= is too short, ignoring: ${value}`)
+    if (!/^(?:[\da-fA-F]{2})+$/.test(digits)) return ignoredValue(`Failed to decode RootHash=, ignoring: ${value}`)
+    return digits.length >= 32 ? acceptedValue(digits) : ignoredValue(`RootHash= is too short, ignoring: ${value}`)
   },
   'path or base64': ({ value }) => {
     const hasPrefix = value.startsWith('base64:')
-    if (value.startsWith('/') || (hasPrefix && isBase64(value.slice('base64:'.length)))) return accepted(value)
+    if (value.startsWith('/') || (hasPrefix && isBase64(value.slice('base64:'.length)))) return acceptedValue(value)
     const why = hasPrefix ? '' : ", not a path but doesn't start with 'base64:'"
-    return ignored(`Failed to decode RootHashSignature=${why}, ignoring: ${value}`)
+    return ignoredValue(`Failed to decode RootHashSignature=${why}, ignoring: ${value}`)
   },
   // `CoredumpFilter=`: names and hexadecimal masks.
   flags: ({ key, value }) => {
-    const words = splitWords(value, plainWords)
+    const words = splitWords(value, unquotedWordSyntax)
     const isFlag = (word: string) => coredumpParts.has(word) || /^\+?(?:0[xX])?0*[\da-fA-F]{1,16}$/.test(word)
     if (words.ok && words.value.every(isFlag)) return { values: words.value, findings: [] }
-    return ignored(`Failed to parse the ${key}=${value}, ignoring: Invalid argument`)
+    return ignoredValue(`Failed to parse the ${key}=${value}, ignoring: Invalid argument`)
   },
-  'boolean or namespaces': singleValue('Failed to parse namespace type string', (value) => {
-    const words = splitWords(value.replace(/^~/, ''), plainWords)
+  'boolean or namespaces': createSingleValueParser('Failed to parse namespace type string', (value) => {
+    const words = splitWords(value.replace(/^~/, ''), unquotedWordSyntax)
     const isList = words.ok && words.value.every((word) => /^(?:cgroup|ipc|net|mnt|pid|user|uts|time)$/.test(word))
     return isList || parseBoolean(value) !== undefined
   }),
   architecture: ({ value, expand }) => {
     const own = expand('%a')
     const isOwn = own.ok && (value === own.value || value === siblings[own.value])
-    return isOwn ? accepted(value) : ignored(`Failed to parse personality, ignoring: ${value}`)
+    return isOwn ? acceptedValue(value) : ignoredValue(`Failed to parse personality, ignoring: ${value}`)
   },
   'errno or kill': ({ value }) => {
-    if (!isErrnoOrKill(value)) return ignored(`Failed to parse error number, ignoring: ${value}`)
+    if (!isErrnoOrKill(value)) return ignoredValue(`Failed to parse error number, ignoring: ${value}`)
     const isZero = parseInteger(value, { min: 0, max: 0 }).ok
-    return isZero ? ignored(`Invalid error number, ignoring: ${value}`) : accepted(value)
+    return isZero ? ignoredValue(`Invalid error number, ignoring: ${value}`) : acceptedValue(value)
   },
   'system calls': (input) => {
     const check = (word: string) => checkSystemCall(word, input)
-    return eachWord(plainWords, check, () => invalidSyntax(input))({ ...input, value: input.value.replace(/^~/, '') })
+    return createWordListParser(unquotedWordSyntax, check, () => invalidSyntaxMessage(input))({
+      ...input,
+      value: input.value.replace(/^~/, ''),
+    })
   },
 }

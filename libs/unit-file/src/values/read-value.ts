@@ -3,8 +3,8 @@
  * docs/rules/unit-files.md §1.4, §3, §4.4. Types without a parser (secure bits) are kept unchecked.
  */
 
-import { isUnsupportedKey, keyWarnings } from './obsolete-keys.ts'
-import { choiceParsers } from './read-choice-value.ts'
+import { isUnsupportedKey, obsoleteKeyWarnings } from './obsolete-keys.ts'
+import { enumValueParsers } from './read-choice-value.ts'
 import { dependencyParsers } from './read-dependency-value.ts'
 import { deviceParsers } from './read-device-value.ts'
 import { numberParsers } from './read-number-value.ts'
@@ -13,20 +13,20 @@ import { processParsers } from './read-process-value.ts'
 import { resourceParsers } from './read-resource-value.ts'
 import { sandboxParsers } from './read-sandbox-value.ts'
 import { textParsers } from './read-text-value.ts'
-import { anyText, type ParsedValue, type ValueInput, type ValueParsers } from './value-parser.ts'
+import { type ParsedValue, parseAnyText, type ValueInput, type ValueParsers } from './value-parser.ts'
 
 /** Parses a value with the parser for its key's type. */
 export function readValue(input: ValueInput): ParsedValue {
   const { section, key, option } = input
-  if (isUnsupportedKey(section, key)) return { findings: keyWarnings(key, section) }
-  const parsed = (parsers[option.type] ?? anyText)(input)
+  if (isUnsupportedKey(section, key)) return { findings: obsoleteKeyWarnings(key, section) }
+  const parsed = (parsers[option.type] ?? parseAnyText)(input)
   // systemd warns about an obsolete key before it parses the value, but about MemoryLimit= only after it.
   if (option.replacedBy === undefined || (key === 'MemoryLimit' && parsed.values === undefined)) return parsed
-  return { ...parsed, findings: [...keyWarnings(key), ...parsed.findings] }
+  return { ...parsed, findings: [...obsoleteKeyWarnings(key), ...parsed.findings] }
 }
 
 const parsers: ValueParsers = {
-  ...choiceParsers,
+  ...enumValueParsers,
   ...dependencyParsers,
   ...deviceParsers,
   ...numberParsers,

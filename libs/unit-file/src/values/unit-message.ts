@@ -3,7 +3,7 @@
 export type MessagePriority = 'error' | 'warning' | 'notice' | 'info'
 
 /** The kinds of errors in a value. */
-export type ValueFault =
+export type ValueErrorKind =
   /** Not understood, or out of range. */
   | 'bad-value'
   /** A path that is not absolute, or holds `..`. */
@@ -20,7 +20,7 @@ export type ValueFault =
   | 'obsolete'
 
 /** The kinds of errors in a line, apart from its value. */
-export type LineFault =
+export type LineErrorKind =
   | 'not-utf-8'
   | 'bad-header'
   | 'unknown-section'
@@ -31,7 +31,7 @@ export type LineFault =
   | 'removed-key'
 
 /** Why systemd refuses a unit although each line is valid. */
-export type UnitRefusal =
+export type BadUnitSettingKind =
   | 'no-command'
   | 'no-start-command'
   | 'no-effect'
@@ -51,7 +51,7 @@ export type UnitRefusal =
 
 /** A message about one value, before its position is added. */
 export type ValueFinding = {
-  readonly kind: ValueFault
+  readonly kind: ValueErrorKind
   readonly priority: MessagePriority
   /** systemd's exact message. */
   readonly text: string
@@ -62,9 +62,9 @@ export type ValueFinding = {
 /** A journal message about a unit. It has a line number if it concerns an assignment. */
 export type UnitMessage = {
   readonly kind:
-    | ValueFault
-    | LineFault
-    | UnitRefusal
+    | ValueErrorKind
+    | LineErrorKind
+    | BadUnitSettingKind
     /** A setting that has no effect in combination with the others. */
     | 'no-effect-beside'
     /** A dependency on the unit itself. */

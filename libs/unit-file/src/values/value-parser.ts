@@ -4,7 +4,7 @@ import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
 import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
 import type { ExecCommand, ExpandWord } from './exec-line.ts'
-import type { ValueFault, ValueFinding } from './unit-message.ts'
+import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
 
 /** The result of parsing a value. */
 export type ParsedValue = {
@@ -38,66 +38,72 @@ export type TextOrFinding = string | ValueFinding
 
 const withPriority =
   (priority: ValueFinding['priority']) =>
-  (text: string, kind: ValueFault = 'bad-value'): ValueFinding => ({ kind, priority, text })
+  (text: string, kind: ValueErrorKind = 'bad-value'): ValueFinding => ({ kind, priority, text })
 
 /** A message of warning priority. The unit still loads. */
-export const warning = withPriority('warning')
+export const warningFinding = withPriority('warning')
 /** A message of error priority. That alone does not make it fatal. */
-export const error = withPriority('error')
+export const errorFinding = withPriority('error')
 
 /** The result for an accepted value. */
-export const accepted = (value: string): ParsedValue => ({ values: [value], findings: [] })
+export const acceptedValue = (value: string): ParsedValue => ({ values: [value], findings: [] })
 /** The result for an ignored assignment. A plain string becomes a warning of the given kind. */
-export const ignored = (finding: ValueFinding | string, kind?: ValueFault): ParsedValue => ({
-  findings: [typeof finding === 'string' ? warning(finding, kind) : finding],
+export const ignoredValue = (finding: ValueFinding | string, kind?: ValueErrorKind): ParsedValue => ({
+  findings: [typeof finding === 'string' ? warningFinding(finding, kind) : finding],
 })
 /** The result for a fatal error, which refuses the unit if it is in the main file. */
-export const refused = (finding: ValueFinding): ParsedValue => ({ findings: [finding], stop: 'bad-setting' })
+export const fatalValue = (finding: ValueFinding): ParsedValue => ({ findings: [finding], stop: 'bad-setting' })
 
 /** Accepts a valid text, after `prefix`, and ignores the assignment otherwise. */
 export const acceptOrIgnore = (checked: TextOrFinding, prefix = ''): ParsedValue =>
-  typeof checked === 'string' ? accepted(prefix + checked) : ignored(checked)
+  typeof checked === 'string' ? acceptedValue(prefix + checked) : ignoredValue(checked)
 
 type Reason = { readonly message: string }
 
 /** The message for specifiers that cannot be expanded. @param shown the text, quoted as systemd quotes it there */
-export const specifierFinding = (shown: string, { message }: Reason, outcome: 'ignored' | 'refused' = 'ignored') =>
+export const specifierErrorFinding = (
+  shown: string,
+  { message }: Reason,
+  outcome: 'ignored' | 'refused' = 'ignored',
+) =>
   outcome === 'ignored'
-    ? warning(`Failed to resolve unit specifiers in ${shown}, ignoring: ${message}`, 'bad-specifier')
-    : error(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
+    ? warningFinding(`Failed to resolve unit specifiers in ${shown}, ignoring: ${message}`, 'bad-specifier')
+    : errorFinding(`Failed to resolve unit specifiers in ${shown}: ${message}`, 'bad-specifier')
 
 /** Expands the specifiers in the whole value, then calls `parse` with the result. */
-export const withSpecifiers =
+export const withExpandedSpecifiers =
   (parse: (text: string, input: ValueInput) => ParsedValue): ValueParser =>
   (input) => {
     const text = input.expand(input.value)
-    return text.ok ? parse(text.value, input) : ignored(specifierFinding(`'${input.value}'`, text.error))
+    return text.ok ? parse(text.value, input) : ignoredValue(specifierErrorFinding(`'${input.value}'`, text.error))
   }
 
 /** Keeps any value, with specifiers expanded if the key supports them. */
-export const anyText: ValueParser = (input) =>
-  input.option.specifiers ? withSpecifiers(accepted)(input) : accepted(input.value)
+export const parseAnyText: ValueParser = (input) =>
+  input.option.specifiers ? withExpandedSpecifiers(acceptedValue)(input) : acceptedValue(input.value)
 
 /** Builds a parser that validates a single value, after expanding specifiers if the key supports them. */
-export function singleValue(complaint: string, isValid: (value: string) => boolean): ValueParser {
-  const check = (text: string) => (isValid(text) ? accepted(text) : ignored(`${complaint}, ignoring: ${text}`))
-  const expandAndCheck = withSpecifiers(check)
+export function createSingleValueParser(complaint: string, isValid: (value: string) => boolean): ValueParser {
+  const check = (text: string) =>
+    isValid(text) ? acceptedValue(text) : ignoredValue(`${complaint}, ignoring: ${text}`)
+  const expandAndCheck = withExpandedSpecifiers(check)
   return (input) => (input.option.specifiers ? expandAndCheck(input) : check(input.value))
 }
 
 /** The message that most lists use for an unclosed quote or an invalid escape. */
-export const invalidSyntax = ({ value }: ValueInput): string => `Invalid syntax, ignoring: ${value}`
+export const invalidSyntaxMessage = ({ value }: ValueInput): string => `Invalid syntax, ignoring: ${value}`
 
 /** The message that some list settings use instead of "Invalid syntax" for an unclosed quote or an invalid escape. */
-export const trailingGarbage = ({ key, value }: ValueInput): string => `Trailing garbage in ${key}, ignoring: ${value}`
+export const trailingGarbageMessage = ({ key, value }: ValueInput): string =>
+  `Trailing garbage in ${key}, ignoring: ${value}`
 
 /** Builds a parser for a list, which checks each word separately and skips the invalid ones. */
-export const eachWord =
+export const createWordListParser =
   (
     syntax: WordSyntax,
     check: (word: string, input: ValueInput) => TextOrFinding,
-    syntaxMessage = invalidSyntax,
-    unresolved = (word: string, reason: Reason): ValueFinding => specifierFinding(`'${word}'`, reason),
+    syntaxMessage = invalidSyntaxMessage,
+    unresolved = (word: string, reason: Reason): ValueFinding => specifierErrorFinding(`'${word}'`, reason),
   ): ValueParser =>
   (input) => {
     const { words, error: broken } = wordsUntilError(input.value, syntax)
@@ -109,11 +115,11 @@ export const eachWord =
       if (typeof checked === 'string') values.push(checked)
       else findings.push({ ...checked, part: checked.part ?? word })
     }
-    if (broken !== undefined) findings.push(warning(syntaxMessage(input), 'bad-syntax'))
+    if (broken !== undefined) findings.push(warningFinding(syntaxMessage(input), 'bad-syntax'))
     return { values, findings }
   }
 
-const badPath = (part: string, text: string): ValueFinding => ({ ...error(text, 'bad-path'), part })
+const badPath = (part: string, text: string): ValueFinding => ({ ...errorFinding(text, 'bad-path'), part })
 
 /** Checks that a path, absolute or relative, is normalized, and simplifies it. */
 export function checkAnyPath(key: string, path: string, ending = ', ignoring'): TextOrFinding {
@@ -137,5 +143,5 @@ export function expandPath(
   check = checkAbsolutePath,
 ): TextOrFinding {
   const path = input.expand(written)
-  return path.ok ? check(input.key, path.value) : specifierFinding(quote + written + quote, path.error)
+  return path.ok ? check(input.key, path.value) : specifierErrorFinding(quote + written + quote, path.error)
 }

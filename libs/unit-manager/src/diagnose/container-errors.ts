@@ -1,7 +1,7 @@
 /** Recognizes docker and podman errors in a unit's log tail. Their exit status is the same for every cause. */
-import { containerRuns } from '@cluster/unit-file'
+import { findContainerRunCommands } from '@cluster/unit-file'
 import { readUnitLines } from './unit-lines.ts'
-import type { UnitReason } from './unit-reason.ts'
+import type { UnitFailureReason } from './unit-reason.ts'
 
 /** The first match wins. */
 const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] = [
@@ -57,14 +57,19 @@ const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
 /** Refines `reason` with the docker or podman error in the unit's log tail, if there is one. */
-export function withContainerError(unit: string, text: string, reason: UnitReason, log: readonly string[]): UnitReason {
+export function withContainerError(
+  unit: string,
+  text: string,
+  reason: UnitFailureReason,
+  log: readonly string[],
+): UnitFailureReason {
   const clientErrors = log.filter((line) => clientErrorPrefix.test(line)).join('\n')
   const [, cause, hint] = causes.find(([words]) => words.test(clientErrors)) ?? []
   if (cause === undefined || hint === undefined) return reason
   const start = readUnitLines(unit, text).find('ExecStart')
   const client = /\b(?:docker|podman)\b/.exec(start?.value ?? '')?.[0]
   if (client === undefined) return reason
-  const [run] = containerRuns(start?.value ?? '')
+  const [run] = findContainerRunCommands(start?.value ?? '')
   const named = cause.replace('CLIENT', client).replace('its image', (words) => `${words} ${run?.image ?? ''}`.trim())
   return { ...reason, text: named, line: reason.line ?? start?.text, hint: hint.replace('CLIENT', client) }
 }

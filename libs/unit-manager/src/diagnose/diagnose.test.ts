@@ -1,16 +1,16 @@
 import { ClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
-import { nameTaken, SystemdError } from '../errors.ts'
-import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
+import { SystemdError, unitNameTakenError } from '../errors.ts'
+import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { diagnose, diagnoseError } from './diagnose.ts'
-import { dependencyFailed, serviceAlreadyActive, triggerNotLoaded } from './job-problem.ts'
+import { dependencyFailedMessage, serviceAlreadyActiveMessage, triggerNotLoadedMessage } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
-import type { UnitReason } from './unit-reason.ts'
+import type { UnitFailureReason } from './unit-reason.ts'
 
 const web = '[Unit]\nRequires=db.service\n[Service]\nExecStart=/usr/bin/web --port 80\n'
 
-const inactive: UnitRuntime = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', hash: 'h' }
-const failed = (result: string, rest: Partial<UnitRuntime> = {}): UnitRuntime => ({
+const inactive: UnitRuntimeState = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', hash: 'h' }
+const failed = (result: string, rest: Partial<UnitRuntimeState> = {}): UnitRuntimeState => ({
   ...inactive,
   activeState: 'failed',
   subState: 'failed',
@@ -18,20 +18,20 @@ const failed = (result: string, rest: Partial<UnitRuntime> = {}): UnitRuntime =>
   job: { kind: 'start', result: 'failed' },
   ...rest,
 })
-const exited = (status: number, command?: UnitExit['command']): UnitRuntime =>
+const exited = (status: number, command?: UnitExit['command']): UnitRuntimeState =>
   failed('exit-code', { exit: { kind: 'exited', status, command } })
-const killed = (signal: number, result = 'signal'): UnitRuntime =>
+const killed = (signal: number, result = 'signal'): UnitRuntimeState =>
   failed(result, { exit: { kind: 'killed', signal, ...(result === 'core-dump' && { dumpedCore: true }) } })
-const started = (result: string, rest: Partial<UnitRuntime> = {}): UnitRuntime => ({
+const started = (result: string, rest: Partial<UnitRuntimeState> = {}): UnitRuntimeState => ({
   ...inactive,
   job: { kind: 'start', result },
   ...rest,
 })
 
 /** A reason as it is shown: what, where, what to do. */
-const show = ({ kind, text, line = '', hint = '' }: UnitReason): readonly string[] => [kind, text, line, hint]
+const show = ({ kind, text, line = '', hint = '' }: UnitFailureReason): readonly string[] => [kind, text, line, hint]
 
-type Row = readonly [text: string, runtime: UnitRuntime, expected: readonly string[], name?: string]
+type Row = readonly [text: string, runtime: UnitRuntimeState, expected: readonly string[], name?: string]
 
 const service = (lines: string): string => `[Service]\n${lines}\n`
 
@@ -288,7 +288,7 @@ const rows: readonly Row[] = [
   // jobs that did nothing
   [
     web,
-    started('dependency', { problem: dependencyFailed('db.service') }),
+    started('dependency', { problem: dependencyFailedMessage('db.service') }),
     [
       'dependency',
       'db.service, which it requires, did not start',
@@ -318,7 +318,7 @@ const rows: readonly Row[] = [
   ],
   [
     '[Timer]\nOnCalendar=hourly\n',
-    started('failed', { problem: triggerNotLoaded('gl.service') }),
+    started('failed', { problem: triggerNotLoadedMessage('gl.service') }),
     [
       'missing-trigger',
       'gl.service, which it is to start, is not on this machine',
@@ -329,7 +329,7 @@ const rows: readonly Row[] = [
   ],
   [
     '[Socket]\nListenStream=80\n',
-    started('failed', { problem: serviceAlreadyActive('web.service') }),
+    started('failed', { problem: serviceAlreadyActiveMessage('web.service') }),
     [
       'service-runs',
       'web.service runs already, so that its socket cannot be opened',
@@ -466,7 +466,7 @@ it.each(rows.map((row) => [row[2][1], row] as const))(
 )
 
 describe('reports no reason for', () => {
-  it.each<[what: string, runtime: UnitRuntime, text?: string]>([
+  it.each<[what: string, runtime: UnitRuntimeState, text?: string]>([
     ['a unit that runs', { ...started('done'), activeState: 'active', subState: 'running' }],
     ['a start that is on its way', { ...started('running'), activeState: 'activating', subState: 'start' }],
     ['a job that waits for its turn', started('running')],
@@ -574,7 +574,7 @@ describe('a refusal', () => {
       service('ExecStart=/bin/true\nMemoryMax=1G\nIPAddressDeny=any'),
     ],
     [
-      nameTaken('web.service', '/lib/systemd/system/web.service'),
+      unitNameTakenError('web.service', '/lib/systemd/system/web.service'),
       [
         'name-taken',
         'this machine has its own web.service: /lib/systemd/system/web.service',

@@ -5,26 +5,26 @@
 
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, parseBoolean, signalNames, type UnitMessage } from '@cluster/unit-file'
-import { nameTaken } from '../errors.ts'
+import { unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
-import { activityOf } from '../states.ts'
-import type { UnitExit, UnitRuntime } from '../unit-manager.ts'
+import { classifyActiveState } from '../states.ts'
+import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
 import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
-import type { UnitReason, UnitReasonKind } from './unit-reason.ts'
+import type { UnitFailureReason, UnitFailureReasonKind } from './unit-reason.ts'
 
 /**
  * Explains why the unit is not running or has failed. Returns undefined if it is healthy or has a job in progress.
  *
  * @param text the unit file as it was loaded
  */
-export function diagnose(unitName: string, text: string, runtime: UnitRuntime): UnitReason | undefined {
+export function diagnose(unitName: string, text: string, runtime: UnitRuntimeState): UnitFailureReason | undefined {
   const subject: Subject = { name: unitName, text, lines: readUnitLines(unitName, text), runtime }
   return fileReason(subject) ?? fencingReason(runtime) ?? stateReason(subject)
 }
 
-function fencingReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined {
+function fencingReason({ atMostOne, job }: UnitRuntimeState): UnitFailureReason | undefined {
   if (atMostOne?.wasInterrupted !== true || job?.result === 'running') return undefined
   const text = 'AtMostOne=true kept it from running: its machine had lost touch with the cluster'
   return reason('no-permit', text, undefined, 'see why fleetd or the store was away: journalctl -u fleetd')
@@ -35,7 +35,7 @@ function fencingReason({ atMostOne, job }: UnitRuntime): UnitReason | undefined 
  *
  * @param text the unit file that was being loaded or started
  */
-export function diagnoseError(unitName: string, text: string, error: unknown): UnitReason {
+export function diagnoseError(unitName: string, text: string, error: unknown): UnitFailureReason {
   const lines = readUnitLines(unitName, text)
   const { code = '', hint } = isClusterError(error) ? error : {}
   const message = describeError(error)
@@ -47,9 +47,9 @@ export function diagnoseError(unitName: string, text: string, error: unknown): U
 }
 
 type Unit = { readonly name: string; readonly text: string; readonly lines: UnitLines }
-type Subject = Unit & { readonly runtime: UnitRuntime }
+type Subject = Unit & { readonly runtime: UnitRuntimeState }
 
-const reason = (kind: UnitReasonKind, text: string, line?: UnitLine, hint?: string): UnitReason => ({
+const reason = (kind: UnitFailureReasonKind, text: string, line?: UnitLine, hint?: string): UnitFailureReason => ({
   kind,
   text,
   line: line?.text,
@@ -58,7 +58,7 @@ const reason = (kind: UnitReasonKind, text: string, line?: UnitLine, hint?: stri
 
 // Errors thrown by the unit manager
 
-const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
+const codeKinds: ReadonlyMap<string, UnitFailureReasonKind> = new Map([
   ['systemd/name-taken', 'name-taken'],
   ['systemd/invalid-name', 'invalid-name'],
   ['systemd/directory', 'directory'],
@@ -67,7 +67,7 @@ const codeKinds: ReadonlyMap<string, UnitReasonKind> = new Map([
 ])
 
 /** Recognizes the messages with which systemd or the process supervisor rejects a job. */
-function refusalReason(unit: Unit, message: string): UnitReason | undefined {
+function refusalReason(unit: Unit, message: string): UnitFailureReason | undefined {
   const { name, lines } = unit
   const missing = /Unit (\S+) not found\b/.exec(message)?.[1]
   if (missing !== undefined && missing !== name) return missingDependency(lines, missing)
@@ -100,7 +100,7 @@ function refusalReason(unit: Unit, message: string): UnitReason | undefined {
 }
 
 /** Recognizes the process supervisor's message for options and unit types that need systemd. */
-function unsupportedReason(lines: UnitLines, message: string): UnitReason | undefined {
+function unsupportedReason(lines: UnitLines, message: string): UnitFailureReason | undefined {
   const pattern = /(?:^|: )(\S+= in line (\d+)\b.*|units of type \S+ need systemd.*)/
   const [, what, number] = pattern.exec(message) ?? []
   if (what === undefined) return undefined
@@ -116,7 +116,7 @@ function unsupportedReason(lines: UnitLines, message: string): UnitReason | unde
   return reason('unsupported', `${keys} are not supported without systemd`, line, hint)
 }
 
-function missingDependency(lines: UnitLines, missing: string): UnitReason {
+function missingDependency(lines: UnitLines, missing: string): UnitFailureReason {
   const line = lines.mentioning(missing)
   const without = `Wants= in place of ${line?.key ?? 'Requires'}= does without it`
   const hint = `install it there, or load it there (MachineOf= keeps units together); ${without}`
@@ -128,11 +128,11 @@ function missingDependency(lines: UnitLines, missing: string): UnitReason {
 
 const notFound = reason('not-found', 'its file is not on the machine any more', undefined, 'load the unit again')
 
-function fileReason(subject: Subject): UnitReason | undefined {
+function fileReason(subject: Subject): UnitFailureReason | undefined {
   const { name, runtime } = subject
   const { loadState, problem = '', takenBy, hash } = runtime
   if (takenBy !== undefined) {
-    const { message, hint } = nameTaken(name, takenBy)
+    const { message, hint } = unitNameTakenError(name, takenBy)
     return reason('name-taken', message, undefined, hint)
   }
   if (hash === undefined) return reason('directory', problem === '' ? 'its file cannot be read' : problem)
@@ -141,7 +141,7 @@ function fileReason(subject: Subject): UnitReason | undefined {
   return loadState === 'not-found' ? notFound : badSetting(subject, problem)
 }
 
-const maskedReason = ({ name, lines }: Unit, masked: string): UnitReason =>
+const maskedReason = ({ name, lines }: Unit, masked: string): UnitFailureReason =>
   reason(
     'masked',
     masked === name ? 'it is masked on this machine' : `${masked}, which it requires, is masked on this machine`,
@@ -150,7 +150,7 @@ const maskedReason = ({ name, lines }: Unit, masked: string): UnitReason =>
   )
 
 /** Finds out why systemd rejected the file, by evaluating it with our own implementation of systemd's parser. */
-function badSetting({ name, text, lines }: Unit, problem: string): UnitReason {
+function badSetting({ name, text, lines }: Unit, problem: string): UnitFailureReason {
   const refused = refusalReason({ name: '', text, lines }, problem)
   if (refused?.kind === 'unsupported') return refused
   const { loadState, messages } = evaluateUnit(text, { unitName: name })
@@ -220,9 +220,9 @@ const remedies: Readonly<Partial<Record<UnitMessage['kind'], readonly [Remedy, .
 
 // Problems shown by the unit's state
 
-function stateReason(subject: Subject): UnitReason | undefined {
+function stateReason(subject: Subject): UnitFailureReason | undefined {
   const { activeState, subState, job } = subject.runtime
-  switch (activityOf(activeState)) {
+  switch (classifyActiveState(activeState)) {
     case 'running':
       return job?.kind === 'stop' && job.result === 'failed' ? stopFailedReason(subject) : undefined
     case 'starting': {
@@ -240,7 +240,7 @@ function stateReason(subject: Subject): UnitReason | undefined {
 
 const journalHint = (name: string): string => `see "journalctl -u ${name}" on the machine`
 
-function stopFailedReason({ name, lines }: Subject): UnitReason {
+function stopFailedReason({ name, lines }: Subject): UnitFailureReason {
   if (unitTypeOf(name) !== 'mount') return reason('busy', 'systemd could not stop it', undefined, journalHint(name))
   const where = lines.find('Where')
   const path = where?.value ?? 'the directory'
@@ -249,7 +249,7 @@ function stopFailedReason({ name, lines }: Subject): UnitReason {
 }
 
 /** Explains why a unit is inactive. Returns undefined if that is expected, as after a stop or a finished oneshot. */
-function endReason(subject: Subject): UnitReason | undefined {
+function endReason(subject: Subject): UnitFailureReason | undefined {
   const { name, lines, runtime } = subject
   const { job, unmetCondition, result, exit, wasStopped } = runtime
   if (job?.kind === 'stop') return undefined
@@ -273,7 +273,7 @@ function endReason(subject: Subject): UnitReason | undefined {
 const stoppedThere =
   'it was stopped on the machine: by somebody, with a unit that it needs, or by one that conflicts with it'
 
-function conditionReason(lines: UnitLines, condition: string): UnitReason {
+function conditionReason(lines: UnitLines, condition: string): UnitFailureReason {
   const [key = '', value = ''] = condition.split(/=(.*)/s)
   const line = lines.all(key).find((found) => found.value === value) ?? lines.find(key)
   return key.startsWith('Assert')
@@ -281,7 +281,7 @@ function conditionReason(lines: UnitLines, condition: string): UnitReason {
     : reason('condition', `it was skipped: its condition is not met on this machine: ${condition}`, line)
 }
 
-function jobReason({ name, lines, runtime }: Subject, result: string): UnitReason {
+function jobReason({ name, lines, runtime }: Subject, result: string): UnitFailureReason {
   const problem = parseJobProblem(runtime.problem ?? '')
   if (problem?.kind === 'trigger-not-loaded') {
     const hint = `fleetctl load ${problem.unit}; if ${name} has a MachineOf= of its own, add that unit to it`
@@ -304,7 +304,7 @@ function jobReason({ name, lines, runtime }: Subject, result: string): UnitReaso
   return reason(kind, runtime.problem ?? text, undefined, hint)
 }
 
-const jobResults: ReadonlyMap<string, readonly [kind: UnitReasonKind, text: string, hint?: string]> = new Map([
+const jobResults: ReadonlyMap<string, readonly [kind: UnitFailureReasonKind, text: string, hint?: string]> = new Map([
   ['canceled', ['canceled', 'its start was canceled by a stop, or by a unit that conflicts with it', 'start it again']],
   ['timeout', ['start-timeout', 'it waited too long for something that it needs, such as a device']],
   ['unsupported', ['unsupported', 'units of this type do not work on this machine']],
@@ -315,7 +315,7 @@ const jobResults: ReadonlyMap<string, readonly [kind: UnitReasonKind, text: stri
 
 // Failures of the last invocation
 
-function runReason(subject: Subject): UnitReason | undefined {
+function runReason(subject: Subject): UnitFailureReason | undefined {
   const { name, lines, runtime } = subject
   const { result = '', exit } = runtime
   const { program, line } = commandOf(subject, exit)
@@ -353,7 +353,11 @@ function runReason(subject: Subject): UnitReason | undefined {
   }
 }
 
-const startLimitReason = ({ text, line, hint = 'mend the cause, then start it again' }: UnitReason): UnitReason => ({
+const startLimitReason = ({
+  text,
+  line,
+  hint = 'mend the cause, then start it again',
+}: UnitFailureReason): UnitFailureReason => ({
   kind: 'given-up',
   text: `${text}, again and again; systemd has given up`,
   line,
@@ -379,7 +383,7 @@ function commandOf({ name, lines }: Subject, exit?: UnitExit) {
   return { path, program, line: command?.line }
 }
 
-function exitReason(subject: Subject, exit: UnitExit): UnitReason {
+function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const { lines, runtime } = subject
   const { path = '', program, line } = commandOf(subject, exit)
   if (exit.kind === 'killed') return killReason(subject, exit)
@@ -428,7 +432,7 @@ const limitsBySignal: Readonly<Record<string, string>> = {
   SIGXFSZ: 'LimitFSIZE',
 }
 
-function killReason(subject: Subject, exit: Extract<UnitExit, { kind: 'killed' }>): UnitReason {
+function killReason(subject: Subject, exit: Extract<UnitExit, { kind: 'killed' }>): UnitFailureReason {
   const { program, line } = commandOf(subject, exit)
   const name = signalNames[exit.signal - 1]
   const signal = name === undefined ? `signal ${exit.signal}` : `SIG${name}`
@@ -449,7 +453,7 @@ function killReason(subject: Subject, exit: Extract<UnitExit, { kind: 'killed' }
 }
 
 /** Explains a failure without an exit status: systemd ran its own command (mount), or the exit was not observed. */
-function withoutExit(subject: Subject): UnitReason {
+function withoutExit(subject: Subject): UnitFailureReason {
   const { name, lines } = subject
   if (unitTypeOf(name) !== 'mount') {
     const { program, line } = commandOf(subject)
@@ -464,7 +468,7 @@ const typeOfService = (lines: UnitLines): string =>
   lines.find('Type')?.value ??
   (lines.find('BusName') !== undefined ? 'dbus' : lines.find('ExecStart') === undefined ? 'oneshot' : 'simple')
 
-function timeoutReason(subject: Subject): UnitReason {
+function timeoutReason(subject: Subject): UnitFailureReason {
   const { name, lines, runtime } = subject
   const { job, wasStopped } = runtime
   const { program, line } = commandOf(subject)
@@ -485,7 +489,7 @@ function timeoutReason(subject: Subject): UnitReason {
 }
 
 /** Explains a `Type=notify`, `dbus` or `forking` service that exited or timed out before it signalled readiness. */
-function neverReady(subject: Subject, kind: 'never-ready' | 'start-timeout'): UnitReason {
+function neverReady(subject: Subject, kind: 'never-ready' | 'start-timeout'): UnitFailureReason {
   const { lines } = subject
   const { program, line } = commandOf(subject)
   const type = typeOfService(lines)
@@ -507,7 +511,7 @@ function neverReady(subject: Subject, kind: 'never-ready' | 'start-timeout'): Un
 }
 
 /** Explains a socket that failed because its service could not be started on an incoming connection. */
-function socketActivationReason(name: string, lines: UnitLines): UnitReason {
+function socketActivationReason(name: string, lines: UnitLines): UnitFailureReason {
   const stem = name.slice(0, -'.socket'.length)
   const accept = lines.find('Accept')
   if (accept === undefined || parseBoolean(accept.value) !== true) {
@@ -519,7 +523,7 @@ function socketActivationReason(name: string, lines: UnitLines): UnitReason {
   return reason('missing-trigger', `somebody connected, and ${stem}@.service is not on this machine`, accept, hint)
 }
 
-function resourcesReason({ name, lines, runtime }: Subject): UnitReason {
+function resourcesReason({ name, lines, runtime }: Subject): UnitFailureReason {
   switch (unitTypeOf(name)) {
     case 'service': {
       const files = lines.all('EnvironmentFile').filter(({ value }) => !value.startsWith('-'))

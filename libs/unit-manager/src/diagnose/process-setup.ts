@@ -3,10 +3,10 @@
  *
  * @see systemd.exec(5), "Process Exit Codes"
  */
-import type { UnitReasonKind } from './unit-reason.ts'
+import type { UnitFailureReasonKind } from './unit-reason.ts'
 
 export type SetupFailure = {
-  readonly kind: UnitReasonKind
+  readonly kind: UnitFailureReasonKind
   /**
    * The options that can cause this status, likeliest first. If the unit has none of them, the program itself exited
    * with it.
@@ -20,7 +20,7 @@ const failure = (
   keys: string,
   hint: string,
   text: SetupFailure['text'] = (key, value) => `systemd could not apply ${key}=${value}`,
-  kind: UnitReasonKind = 'setup',
+  kind: UnitFailureReasonKind = 'setup',
 ): SetupFailure => ({ kind, keys: keys.trim().split(/\s+/), text, hint })
 
 const folder = (key: string, place: string): SetupFailure =>

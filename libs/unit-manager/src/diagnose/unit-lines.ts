@@ -2,9 +2,9 @@
 
 import { ok } from '@cluster/prelude'
 import {
-  anyMachine,
   expandSpecifiers,
   parseExecLine,
+  placeholderSpecifierContext,
   readSections,
   type SystemdAssignment,
   unitNameParts,
@@ -75,7 +75,9 @@ export function readUnitLines(unitName: string, text: string) {
 /** Expands the specifiers that depend only on the unit name and leaves the others as written. */
 const expandName = (unitName: string, text: string): string =>
   text.replace(/%(.)/gs, (written, specifier: string) => {
-    const expanded = /[nNpPiIjJf%]/.test(specifier) ? expandSpecifiers(unitName, written, anyMachine) : undefined
+    const expanded = /[nNpPiIjJf%]/.test(specifier)
+      ? expandSpecifiers(unitName, written, placeholderSpecifierContext)
+      : undefined
     return expanded?.ok === true ? expanded.value : written
   })
 

@@ -4,7 +4,7 @@
  * Machine-readable reason codes. Existing codes never change; new ones may be added. `condition`, `ended` and `stopped`
  * are not failures.
  */
-export type UnitReasonKind =
+export type UnitFailureReasonKind =
   // The unit file is unusable.
   | 'name-taken'
   | 'masked'
@@ -50,8 +50,8 @@ export type UnitReasonKind =
   | 'no-answer'
 
 /** A human-readable diagnosis: one sentence, the responsible line of the unit file, and a hint. */
-export type UnitReason = {
-  readonly kind: UnitReasonKind
+export type UnitFailureReason = {
+  readonly kind: UnitFailureReasonKind
   readonly text: string
   /** The name of another unit that is missing on this machine or blocks this one. */
   readonly about?: string | undefined

@@ -6,7 +6,6 @@
 import {
   type ExecCommand,
   exitStatuses,
-  installSectionNames,
   logLevels,
   parseBoolean,
   parseMode,
@@ -17,9 +16,10 @@ import {
   type UnitCondition,
   type UnitEnvironmentFile,
   type UnitEvaluation,
+  unitsListedInInstallKey,
 } from '@cluster/unit-file'
 import { unitTypeOf } from '../manageable-name.ts'
-import { type ExecKey, type ExitSet, restartPolicies, type ServiceRules } from './service-rules.ts'
+import { type ExecKey, type ExitStatusSet, restartPolicies, type ServiceLifecycleSettings } from './service-rules.ts'
 import type { UnitRelations } from './transaction.ts'
 
 /** The event that a monotonic timer counts from: `OnActiveSec=`, `OnBootSec=` and so on. */
@@ -27,7 +27,7 @@ export type TimerBase = 'active' | 'boot' | 'startup' | 'unit-active' | 'unit-in
 
 export type TimerTrigger = { readonly base: TimerBase; readonly afterMs: number }
 
-export type TimerRules = {
+export type TimerSettings = {
   readonly triggers: readonly TimerTrigger[]
   readonly remainAfterElapse: boolean
   readonly randomizedDelayMs: number
@@ -40,7 +40,7 @@ export type OutputTarget =
   | { readonly kind: 'file'; readonly path: string; readonly mode: 'keep' | 'append' | 'truncate' }
 
 export type ServiceDefinition = {
-  readonly rules: ServiceRules
+  readonly rules: ServiceLifecycleSettings
   readonly commands: Readonly<Record<ExecKey, readonly ExecCommand[]>>
   /** The `NAME=value` assignments of `Environment=`. */
   readonly environment: readonly string[]
@@ -62,7 +62,7 @@ export type ServiceDefinition = {
   readonly hasLevelPrefix: boolean
 }
 
-export type TimerDefinition = { readonly rules: TimerRules; readonly unit: string }
+export type TimerDefinition = { readonly rules: TimerSettings; readonly unit: string }
 
 /** The typed settings of a unit that loaded successfully. */
 export type UnitDefinition = {
@@ -82,7 +82,11 @@ export type UnitDefinition = {
 )
 
 /** Builds the definition from an evaluation whose load state is `loaded`. */
-export function readDefinition(evaluation: UnitEvaluation, text: string, specifiers: SpecifierContext): UnitDefinition {
+export function readUnitDefinition(
+  evaluation: UnitEvaluation,
+  text: string,
+  specifiers: SpecifierContext,
+): UnitDefinition {
   const { unitName, dependencies, conditions, asserts } = evaluation
   const names = (key: string): readonly string[] => dependencies.get(key) ?? []
   const wants = names('Wants')
@@ -106,8 +110,8 @@ export function readDefinition(evaluation: UnitEvaluation, text: string, specifi
     onSuccess: names('OnSuccess'),
     conditions,
     asserts,
-    wantedBy: installSectionNames(unitName, text, 'WantedBy', specifiers),
-    requiredBy: installSectionNames(unitName, text, 'RequiredBy', specifiers),
+    wantedBy: unitsListedInInstallKey(unitName, text, 'WantedBy', specifiers),
+    requiredBy: unitsListedInInstallKey(unitName, text, 'RequiredBy', specifiers),
   }
   if (timer !== undefined) return { ...base, kind: 'timer', timer }
   if (type === 'service') return { ...base, kind: 'service', service: readService(evaluation) }
@@ -211,7 +215,7 @@ function outputTarget(written: string | undefined, otherwise: OutputTarget, inhe
   return { kind: 'file', path, mode: kind === 'file' ? 'keep' : kind === 'append' ? 'append' : 'truncate' }
 }
 
-function exitSet(words: readonly string[]): ExitSet {
+function exitSet(words: readonly string[]): ExitStatusSet {
   const statusOf = (word: string) => (/^\d+$/.test(word) ? Number(word) : exitStatuses.get(word))
   return {
     statuses: new Set(words.flatMap((word) => statusOf(word) ?? [])),

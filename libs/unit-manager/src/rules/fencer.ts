@@ -1,25 +1,25 @@
 /** Stops and then kills `AtMostOne=true` units at their fencing deadline. For unit managers that do not use systemd. */
 import type { Clock } from '@cluster/prelude'
-import type { AtMostOne } from '@cluster/unit-file'
-import type { FencingDeadline, UnitRuntime } from '../unit-manager.ts'
+import type { AtMostOneSettings } from '@cluster/unit-file'
+import type { FencingDeadline, UnitRuntimeState } from '../unit-manager.ts'
 
 export type Fencer = {
   /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
-  readonly define: (name: string, rules: AtMostOne | undefined) => void
+  readonly define: (name: string, rules: AtMostOneSettings | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
   /** Called before every start. Returns false if the unit's deadline has passed or was never set. */
   readonly admit: (name: string) => boolean
-  readonly stateOf: (name: string) => UnitRuntime['atMostOne']
+  readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
 }
 
 export type FencerOptions = {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>
   readonly hasEnded: (name: string) => boolean
   readonly stop: (name: string) => void
-  readonly kill: (name: string, rules: AtMostOne) => void
+  readonly kill: (name: string, rules: AtMostOneSettings) => void
 }
 
-type FencedUnit = { rules: AtMostOne; stopAtMs: number; wasInterrupted: boolean; timer?: AbortController }
+type FencedUnit = { rules: AtMostOneSettings; stopAtMs: number; wasInterrupted: boolean; timer?: AbortController }
 
 /** The kill is repeated, because a stopping unit may spawn further `ExecStop=` and `ExecStopPost=` commands. */
 const killEveryMs = 200

@@ -3,9 +3,9 @@
  * records their results. The caller starts and stops the units and reports their state changes.
  */
 
-import { dependencyFailed } from '../diagnose/job-problem.ts'
+import { dependencyFailedMessage } from '../diagnose/job-problem.ts'
 import { SystemdError } from '../errors.ts'
-import { activityOf, hasEnded } from '../states.ts'
+import { classifyActiveState, hasEnded } from '../states.ts'
 import type { JobKind, UnitJob } from '../unit-manager.ts'
 import {
   boundTo,
@@ -19,7 +19,7 @@ import {
 } from './transaction.ts'
 
 /** The callbacks through which the queue inspects and controls units. */
-export type JobTarget = {
+export type JobQueueCallbacks = {
   readonly graph: () => UnitGraph
   /** Returns `inactive` for an unknown unit. */
   readonly activeStateOf: (name: string) => string
@@ -67,11 +67,11 @@ type RequestedJob = { readonly job: UnitJob; readonly why?: string | undefined }
 /** Whether this result of a start job also fails the waiting jobs of units that require it. */
 const isFailure = (result: string): boolean => result !== 'done' && result !== 'skipped' && result !== 'canceled'
 
-export function createJobQueue(target: JobTarget): JobQueue {
+export function createJobQueue(target: JobQueueCallbacks): JobQueue {
   const jobs = new Map<string, Job>()
   const requested = new Map<string, RequestedJob>()
 
-  const activity = (name: string) => activityOf(target.activeStateOf(name))
+  const activity = (name: string) => classifyActiveState(target.activeStateOf(name))
   const isUp = (name: string): boolean => /^(?:running|starting)$/.test(activity(name))
   const isUpOrQueued = (name: string): boolean => isUp(name) || jobs.get(name)?.phase === 'start'
 
@@ -150,7 +150,7 @@ export function createJobQueue(target: JobTarget): JobQueue {
     for (const other of requiredBy(target.graph(), name)) {
       const waiting = jobs.get(other)
       if (waiting?.phase === 'start' && !waiting.isRunning) {
-        finish(other, 'dependency', dependencyFailed(name))
+        finish(other, 'dependency', dependencyFailedMessage(name))
       }
     }
   }
@@ -158,14 +158,14 @@ export function createJobQueue(target: JobTarget): JobQueue {
   function changed(name: string, { was, is, hasFailed }: StateChange): void {
     const job = jobs.get(name)
     if (job?.isRunning === true) {
-      const now = activityOf(is)
+      const now = classifyActiveState(is)
       if (job.phase === 'stop') {
         if (hasEnded(is)) onStopped(name, job)
         else if (now === 'running') finish(name, 'failed')
       } else if (now === 'running') finish(name, 'done')
       else if (hasEnded(is)) finish(name, hasFailed ? 'failed' : 'done')
     }
-    if (activityOf(was) === 'running' && activityOf(is) !== 'running' && job?.phase !== 'stop') {
+    if (classifyActiveState(was) === 'running' && classifyActiveState(is) !== 'running' && job?.phase !== 'stop') {
       for (const other of boundTo(target.graph(), name)) if (isUp(other)) queueStop(other)
     }
     run()

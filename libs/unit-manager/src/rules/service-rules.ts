@@ -24,10 +24,10 @@ export const restartPolicies = [
 export type RestartPolicy = (typeof restartPolicies)[number]
 
 /** Exit statuses and signals, as `SuccessExitStatus=` lists them. */
-export type ExitSet = { readonly statuses: ReadonlySet<number>; readonly signals: ReadonlySet<number> }
+export type ExitStatusSet = { readonly statuses: ReadonlySet<number>; readonly signals: ReadonlySet<number> }
 
 /** The lifecycle settings of a service. Times are in milliseconds; `Infinity` disables a timeout. */
-export type ServiceRules = {
+export type ServiceLifecycleSettings = {
   readonly type: 'simple' | 'exec' | 'oneshot'
   readonly remainAfterExit: boolean
   readonly restart: RestartPolicy
@@ -43,9 +43,9 @@ export type ServiceRules = {
   /** `TimeoutStartFailureMode=`. */
   readonly startTimeoutMode: 'terminate' | 'kill'
   readonly startLimit: { readonly burst: number; readonly intervalMs: number }
-  readonly successExits: ExitSet
-  readonly restartPreventExits: ExitSet
-  readonly restartForceExits: ExitSet
+  readonly successExits: ExitStatusSet
+  readonly restartPreventExits: ExitStatusSet
+  readonly restartForceExits: ExitStatusSet
   /** The commands of each key in order. The state machine only needs to know whether they have the `-` prefix. */
   readonly commands: Readonly<Record<ExecKey, readonly { readonly ignoreFailure: boolean }[]>>
 }

@@ -1,8 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  isProvidedByHost,
+  isAssumedHostUnit,
   type Job,
+  mustJobWaitFor,
   noRelations,
   planStart,
   planStop,
@@ -10,7 +11,6 @@ import {
   startsAfter,
   type UnitGraph,
   type UnitRelations,
-  waitsFor,
 } from './transaction.ts'
 
 const graphOf = (units: Readonly<Record<string, Partial<UnitRelations>>>): UnitGraph =>
@@ -37,9 +37,9 @@ describe('a start', () => {
   it('assumes that host units such as targets exist', () => {
     expect(startsOf(graphOf({ a: { requires: ['network-online.target', 'dbus.service'] } }), 'a')).toEqual(['a'])
     expect([
-      isProvidedByHost('-.mount'),
-      isProvidedByHost('systemd-journald.socket'),
-      isProvidedByHost('docker.service'),
+      isAssumedHostUnit('-.mount'),
+      isAssumedHostUnit('systemd-journald.socket'),
+      isAssumedHostUnit('docker.service'),
     ]).toEqual([true, true, false])
   })
 
@@ -104,7 +104,7 @@ describe('the order of jobs', () => {
     ['b', 'start', 'a', 'stop', true],
     ['a', 'stop', 'b', 'start', false],
   ] as const)('%s %s waits for %s %s: %s', (unit, kind, other, otherKind, expected) => {
-    expect(waitsFor(graph, unit, kind, other, otherKind)).toBe(expected)
+    expect(mustJobWaitFor(graph, unit, kind, other, otherKind)).toBe(expected)
   })
 })
 

@@ -37,7 +37,7 @@ export type Transaction = { readonly stops: readonly string[]; readonly starts: 
  * Whether a dependency that this manager has not loaded is assumed to exist on the host: targets, mounts, devices,
  * slices, swaps, scopes, and systemd's own services and sockets.
  */
-export const isProvidedByHost = (name: string): boolean =>
+export const isAssumedHostUnit = (name: string): boolean =>
   /\.(?:target|mount|automount|device|slice|swap|scope)$/.test(name) ||
   /^(?:systemd-.*|dbus)\.(?:service|socket)$/.test(name)
 
@@ -60,7 +60,7 @@ export function planStart(
     if (starts.has(unit) && (!isRequired || required.has(unit))) continue
     const relations = graph.get(unit)
     if (relations === undefined) {
-      if (!isRequired || isProvidedByHost(unit)) continue
+      if (!isRequired || isAssumedHostUnit(unit)) continue
       return err({ unit, message: `Unit ${unit} not found.` })
     }
     const problem = problemOf(unit)
@@ -112,7 +112,7 @@ function dropUnsatisfiedWants(graph: UnitGraph, starts: Set<string>, required: R
 
 const hasItsRequirements = (graph: UnitGraph, unit: string, starts: ReadonlySet<string>): boolean =>
   (graph.get(unit)?.requires ?? []).every(
-    (other) => starts.has(other) || (!graph.has(other) && isProvidedByHost(other)),
+    (other) => starts.has(other) || (!graph.has(other) && isAssumedHostUnit(other)),
   )
 
 /** A unit that is to start, and a unit that it conflicts with. */
@@ -200,7 +200,7 @@ export type Job = {
  * Whether the job of `unit` must wait for the job of `other`. Starts follow the `After=` order and stops the reverse
  * order. Between two ordered or conflicting units, a stop always runs before a start.
  */
-export function waitsFor(
+export function mustJobWaitFor(
   graph: UnitGraph,
   unit: string,
   phase: JobPhase,
@@ -221,7 +221,7 @@ export function readyJobs(graph: UnitGraph, jobs: ReadonlyMap<string, Job>): rea
   const waiting = [...jobs].filter(([, { isRunning }]) => !isRunning)
   const ready = waiting
     .filter(([unit, { phase }]) =>
-      [...jobs].every(([other, job]) => other === unit || !waitsFor(graph, unit, phase, other, job.phase)),
+      [...jobs].every(([other, job]) => other === unit || !mustJobWaitFor(graph, unit, phase, other, job.phase)),
     )
     .map(([unit]) => unit)
   if (ready.length > 0 || waiting.length < jobs.size) return ready

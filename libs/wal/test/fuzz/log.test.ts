@@ -6,7 +6,7 @@ import { expect } from 'vitest'
 import { crc32 } from '../../src/crc32.ts'
 import { toDataView } from '../../src/payload.ts'
 import { headerBytes, recordMagic } from '../../src/record.ts'
-import { checksumSeedOf } from '../../src/walk.ts'
+import { segmentChecksumSeed } from '../../src/walk.ts'
 import { contentOf, entries, logOf, open, putSnapshot, textOf } from '../history.ts'
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
@@ -37,7 +37,7 @@ const snapshotStart = latin1(disk.content(snapshotFile)).slice(0, 4)
 function sealed(segment: Buffer): Buffer {
   const bytes = Buffer.from(segment)
   const view = toDataView(bytes)
-  const seed = checksumSeedOf(bytes.toString('hex', headerBytes, headerBytes + 8))
+  const seed = segmentChecksumSeed(bytes.toString('hex', headerBytes, headerBytes + 8))
   for (let at = bytes.indexOf(recordMagic); at >= 0; at = bytes.indexOf(recordMagic, at + 8)) {
     if (at % 8 !== 0 || at + headerBytes > bytes.length) continue
     const payloadAt = at + headerBytes

@@ -1,5 +1,5 @@
 /** What a round of the engine costs: from entries of the store to tasks, without the store itself. */
-import { createIncrementalPlan, createKeyspace, createViewReader } from '@cluster/fleet'
+import { createClusterViewReader, createIncrementalPlan, createKeyspace } from '@cluster/fleet'
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { type ClusterState, defaultPolicy, planCluster, type Unit } from '@cluster/scheduler'
 
@@ -37,7 +37,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
   }
   const nobody: ReadonlySet<string> = new Set()
 
-  const reader = createViewReader(keyspace)
+  const reader = createClusterViewReader(keyspace)
   const held = createIncrementalPlan(defaultPolicy)
   const startMs = nowMs()
   held.look(inSlices(reader.readYielding(entries.values(), toRevision(revision))))
@@ -70,7 +70,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
   const anewMs = Array.from({ length: anewCount }, () => {
     const anew = createIncrementalPlan(defaultPolicy)
     const roundMs = nowMs()
-    anew.look(createViewReader(keyspace).read(entries.values(), toRevision(revision)))
+    anew.look(createClusterViewReader(keyspace).read(entries.values(), toRevision(revision)))
     inSlices(anew.plan(nobody))
     return nowMs() - roundMs
   })

@@ -1,6 +1,13 @@
 /** `npm run bench -- scheduler`: how fast the planner places, plans anew, explains and predicts. */
 import { loadavg } from 'node:os'
-import { createPlanner, defaultPolicy, explain, machineSets, planCluster, whatIfLost } from '@cluster/scheduler'
+import {
+  createPlanner,
+  defaultPolicy,
+  enumerateLossScenarios,
+  explain,
+  planCluster,
+  simulateMachineLosses,
+} from '@cluster/scheduler'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
@@ -118,9 +125,9 @@ function measureLoseTwo(shrink: number, { say }: BenchContext): string {
   const planner = createPlanner(state, defaultPolicy)
   const run = timed(() => {
     let last = ''
-    for (const { done, total, worst, failing } of whatIfLost(
+    for (const { done, total, worst, failing } of simulateMachineLosses(
       planner,
-      machineSets(state.machines, { kind: 'any', count: 2 }),
+      enumerateLossScenarios(state.machines, { kind: 'any', count: 2 }),
     )) {
       if (done % 5000 === 0) say(`lose-two: ${count(done)} of ${count(total)}`)
       last = `${count(done)} pairs, ${count(failing)} of them leave units without a place; worst ${worst?.machines.join(' and ') ?? 'none'}: ${worst?.outcome.moves.length ?? 0} moves`

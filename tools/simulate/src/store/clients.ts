@@ -1,9 +1,9 @@
 /** Simulated clients that write and read a few keys, and report each answer to the checker of the member's history. */
-import { type RunningReplica, submit } from '@cluster/kv-server/one-thread'
+import { type RunningReplica, submitCommand } from '@cluster/kv-server/one-thread'
 import type { Command } from '@cluster/kv-store/v2'
 import type { Entry } from '@cluster/raft'
-import { timeOfEntry } from '@cluster/replica/formats'
-import { violated, type World } from '@cluster/testing/sim'
+import { readProposalTimeMs } from '@cluster/replica/formats'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { Machine } from './machine.ts'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
@@ -22,10 +22,10 @@ export const proposalTimeoutMs = 7_000
 const appendAgeMsMax = proposalTimeoutMs + 2_000 + 1_500
 const keys = ['k1', 'k2', 'k3', 'k4']
 
-const timeOf = ({ buffer, byteOffset }: Uint8Array): number => timeOfEntry(new DataView(buffer), byteOffset)
+const timeOf = ({ buffer, byteOffset }: Uint8Array): number => readProposalTimeMs(new DataView(buffer), byteOffset)
 
 export class Clients {
-  readonly #world: World
+  readonly #world: SimulationEnvironment
   readonly #check: (run: () => void) => void
   readonly #waiting = new Set<Call>()
   /** The writes, by the cluster time in their proposal. The writes of one burst share it, and so their fate. */
@@ -33,7 +33,7 @@ export class Clients {
   #nextValue = 1
 
   /** @param check as in `MemberEnvironment` */
-  constructor(world: World, check: (run: () => void) => void) {
+  constructor(world: SimulationEnvironment, check: (run: () => void) => void) {
     this.#world = world
     this.#check = check
   }
@@ -85,7 +85,7 @@ export class Clients {
     if (command.kind !== 'get') this.#writes.set(timeMs, call)
     const controller = abortMs === undefined ? undefined : new AbortController()
     if (abortMs !== undefined) machine.member?.process.after(abortMs, () => controller?.abort('the client gives up'))
-    const settle: Parameters<typeof submit>[2] = (settled) => {
+    const settle: Parameters<typeof submitCommand>[2] = (settled) => {
       if (!this.#waiting.delete(call)) violated('every call gets one answer', `${what} got two`)
       if (settled.kind === 'applied') {
         if (settled.index < lowestIndex || settled.index > raft.committedIndex)
@@ -98,7 +98,7 @@ export class Clients {
         reach(`a call fails with ${settled.failure}`)
       }
     }
-    submit(replica, command, (settled) => this.#check(() => settle(settled)), controller?.signal)
+    submitCommand(replica, command, (settled) => this.#check(() => settle(settled)), controller?.signal)
   }
 
   /** Checks that a member does not forward a write whose client was told that it failed. */

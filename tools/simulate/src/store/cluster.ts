@@ -2,7 +2,7 @@
 import type { Replica } from '@cluster/kv-server/one-thread'
 import type { Raft } from '@cluster/raft'
 import type { MembershipView } from '@cluster/replica/parts'
-import { violated, type World } from '@cluster/testing/sim'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'
 import { Machine, type MachineSettings } from './machine.ts'
@@ -15,7 +15,7 @@ import { Watch } from './watch.ts'
 const clusterTimeErrorMs = { ahead: 3_000, behind: 6_000 }
 
 export class Cluster {
-  readonly world: World
+  readonly world: SimulationEnvironment
   readonly network: Network
   readonly clients: Clients
   readonly machines: Machine[] = []
@@ -28,7 +28,7 @@ export class Cluster {
   /** For each serving member, the applied index at which its state was compared last. */
   readonly #comparedAt = new WeakMap<object, number>()
 
-  constructor(world: World, isDetailed: boolean) {
+  constructor(world: SimulationEnvironment, isDetailed: boolean) {
     this.world = world
     this.network = new Network(world, isDetailed)
     this.clients = new Clients(world, this.check)

@@ -3,8 +3,8 @@
  * would be too slow with the real files. `audit` compares the two.
  */
 import { entryKind } from '@cluster/replica/formats'
-import { type Checker, type DurableState, violated } from '@cluster/testing/sim'
-import type { HardState, Log, LogEntry, Recovered } from '@cluster/wal'
+import { type DurableState, type RaftInvariantChecker, violated } from '@cluster/testing/sim'
+import type { HardState, Log, LogEntry, RecoveredLogState } from '@cluster/wal'
 
 type Position = { readonly index: number; readonly term: number }
 type Batch = { readonly entries: readonly Position[]; readonly hardState: HardState | undefined }
@@ -24,7 +24,7 @@ export class DurableLog implements DurableState {
   #dueCommit: { readonly commit: number; readonly afterIndex: number } | undefined
 
   /** Intercepts the calls to `log`. */
-  constructor(log: Log, { identity, hardState, snapshot }: Recovered, entries: readonly LogEntry[]) {
+  constructor(log: Log, { identity, hardState, snapshot }: RecoveredLogState, entries: readonly LogEntry[]) {
     this.#id = identity.memberId
     this.hardState = hardState
     this.#base = snapshot ?? { index: 0, term: 0 }
@@ -81,7 +81,7 @@ export class DurableLog implements DurableState {
   }
 
   /** Checks the state that the member would recover after a power cut. Returns the last position in it. */
-  audit({ hardState, snapshot, entries }: Recovered, checker: Checker): Position {
+  audit({ hardState, snapshot, entries }: RecoveredLogState, checker: RaftInvariantChecker): Position {
     const lose = (what: string): never =>
       violated('flushed state survives a power cut', `${this.#id} would lose ${what}`)
     let last = snapshot ?? { index: 0, term: 0 }

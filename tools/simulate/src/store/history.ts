@@ -2,21 +2,21 @@
  * One line of committed entries, with the checkers for it. A cluster has one history until an operator forces a new
  * cluster, restores a backup, or lets members found the cluster again. Every data directory belongs to one history.
  */
-import { Checker, type World } from '@cluster/testing/sim'
+import { RaftInvariantChecker, type SimulationEnvironment } from '@cluster/testing/sim'
 import { StoreChecker } from './store-checker.ts'
 import type { Watch } from './watch.ts'
 
 export class History {
-  readonly raft = new Checker()
+  readonly raft = new RaftInvariantChecker()
   readonly store: StoreChecker
   readonly watches: Watch[] = []
   /** The members whose addition is committed. */
   readonly added = new Set<string>()
   /** The members whose removal is committed, with the index of that entry. */
   readonly removed = new Map<string, number>()
-  readonly #world: World
+  readonly #world: SimulationEnvironment
 
-  constructor(world: World, store = new StoreChecker(() => world.timeline.nowMs)) {
+  constructor(world: SimulationEnvironment, store = new StoreChecker(() => world.timeline.nowMs)) {
     this.#world = world
     this.store = store
   }

@@ -1,22 +1,22 @@
 /** The disk of a machine, under the real log: it is slow, fills up, fails, and tears what was not flushed. */
-import type { Part } from '@cluster/replica/parts'
+import type { PipelineStage } from '@cluster/replica/parts'
 import {
-  allSurvives,
   type DiskFault,
   type DiskOperation,
+  dropAllUnsyncedWrites,
+  keepAllUnsyncedWrites,
   type MemoryDisk,
-  nothingSurvives,
-  type Survival,
+  type PowerCutSurvivalPolicy,
 } from '@cluster/testing/memory-disk'
-import { violated, type World } from '@cluster/testing/sim'
-import type { AsyncDisk, Recovered } from '@cluster/wal'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
+import type { AsyncDisk, RecoveredLogState } from '@cluster/wal'
 import { openLogOn, type Volume } from './volume.ts'
 
 const sectorBytes = 512
 
 export type MachineDiskOptions = {
   readonly name: string
-  readonly world: World
+  readonly world: SimulationEnvironment
   /** Must end the process at once. */
   readonly crash: (when: string) => void
   /** Called at random operations, to check the state that a power cut would leave. */
@@ -74,7 +74,7 @@ export class MachineDisk {
    *
    * @param check returns the last position of the recovered log
    */
-  audit(check: (recovered: Recovered) => { readonly index: number; readonly term: number }): void {
+  audit(check: (recovered: RecoveredLogState) => { readonly index: number; readonly term: number }): void {
     const { name, world } = this.#options
     const noIdentity = { clusterId: '0', memberId: '0', extra: '' }
     const copy = this.#volume.disk.crash(this.#drawSurvival())
@@ -84,7 +84,7 @@ export class MachineDisk {
     const next = { index: last.index + 1, term: last.term, kind: 0, data: new Uint8Array(1) }
     log.append({ entries: [next] })
     log.sync()
-    const found = [...openLogOn(copy.crash(nothingSurvives), world, noIdentity).recovered.entries].at(-1)
+    const found = [...openLogOn(copy.crash(dropAllUnsyncedWrites), world, noIdentity).recovered.entries].at(-1)
     if (found?.index !== next.index || found.kind !== next.kind)
       violated('a recovered log can be continued', `${name} would lose entry ${next.index}`)
   }
@@ -122,16 +122,16 @@ export class MachineDisk {
   }
 
   /** Chooses which unflushed writes survive: all, none, or random sectors. */
-  #drawSurvival(): Survival {
+  #drawSurvival(): PowerCutSurvivalPolicy {
     const { world } = this.#options
-    const torn: Survival = {
+    const torn: PowerCutSurvivalPolicy = {
       ofWrite: ({ lengthBytes }) =>
         Array.from({ length: Math.ceil(lengthBytes / sectorBytes) }, (_, at) => at * sectorBytes)
           .filter(() => world.chance(0.5))
           .map((from) => [from, Math.min(from + sectorBytes, lengthBytes)] as const),
       ofName: () => world.chance(0.5),
     }
-    return world.pick([allSurvives, nothingSurvives, nothingSurvives, torn, torn, torn])
+    return world.pick([keepAllUnsyncedWrites, dropAllUnsyncedWrites, dropAllUnsyncedWrites, torn, torn, torn])
   }
 
   /** The disk for snapshots. Its writes are asynchronous, so other work runs between them. */
@@ -165,7 +165,7 @@ export class MachineDisk {
   }
 
   /** Wraps the log with a random flush latency. */
-  slow(log: Part): Part {
+  slow(log: PipelineStage): PipelineStage {
     const { timeline, random } = this.#options.world
     let readyAtMs: number | undefined
     return {

@@ -4,7 +4,7 @@
  */
 import type { MemberSettings, RunningReplica } from '@cluster/kv-server/one-thread'
 import { isClusterError } from '@cluster/prelude'
-import { violated, type World } from '@cluster/testing/sim'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import { MachineDisk } from './machine-disk.ts'
 import { Member, type MemberEnvironment } from './member.ts'
@@ -20,7 +20,7 @@ export class Machine {
   readonly name: string
   readonly disk: MachineDisk
   readonly environment: MemberEnvironment
-  readonly #world: World
+  readonly #world: SimulationEnvironment
   settings: MachineSettings
   /** The running process. */
   member: Member | undefined

@@ -1,9 +1,9 @@
 /** One process of a member, wired as `openServer` does it, with the checkers attached. */
 import {
   bootstrap,
-  findCluster,
-  foundersOf,
-  identityOf,
+  deriveInitialMembers,
+  deriveMemberAndClusterId,
+  fetchClusterToJoin,
   type MemberSettings,
   type RunningReplica,
   startStoreReplica,
@@ -12,19 +12,19 @@ import { isClusterError, type Logger, seededRandom, silentMeter } from '@cluster
 import { Raft, type RaftOptions, type Ready } from '@cluster/raft'
 import { decodeMembershipChange } from '@cluster/replica/formats'
 import {
-  createForceMarker,
-  createLocalPipeline,
-  createStreamPeers,
-  encodeFounders,
-  fullSnapshotLimits,
+  applySnapshotLimitDefaults,
+  createForceNewClusterMarker,
+  createSingleThreadPipeline,
+  createStreamTransport,
+  encodeInitialMembers,
   type MembershipView,
-  PeerLogs,
+  PeerLogLossDetector,
   type PeerMessage,
-  type Peers,
+  type PeerTransport,
   type Pipeline,
   probeOtherMembers,
 } from '@cluster/replica/parts'
-import { CheckedRaft, violated, type World } from '@cluster/testing/sim'
+import { CheckedRaft, type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import { openSnapshots } from '@cluster/wal'
 import { type Clients, proposalTimeoutMs } from './clients.ts'
 import { DurableLog } from './durable-log.ts'
@@ -36,7 +36,7 @@ import { directory, openLogOn, randomHex, type Volume } from './volume.ts'
 
 /** The parts of the simulation that a member uses, and the events that it reports. */
 export type MemberEnvironment = {
-  readonly world: World
+  readonly world: SimulationEnvironment
   readonly network: Network
   readonly clients: Clients
   /** Runs a check, so that the code under test cannot swallow what it throws. */
@@ -53,7 +53,7 @@ export const epochMs = 1.8e12
 export class Member {
   readonly process: Process
   readonly #machine: Machine
-  readonly #world: World
+  readonly #world: SimulationEnvironment
   readonly #volume: Volume
   /** Set while the member serves clients. */
   replica: RunningReplica | undefined
@@ -110,9 +110,9 @@ export class Member {
       directory,
       configured: settings,
       isForcedNewCluster: settings.isForcedNewCluster,
-      forceMarker: createForceMarker(directory, this.#volume.disk),
+      forceMarker: createForceNewClusterMarker(directory, this.#volume.disk),
       beforeForcing: (view) => this.#beforeForcing(view),
-      snapshotLimits: fullSnapshotLimits({ entryCount: drawn.snapshotEvery, entriesKept: faults.entriesKept }),
+      snapshotLimits: applySnapshotLimitDefaults({ entryCount: drawn.snapshotEvery, entriesKept: faults.entriesKept }),
       storeOptions: { partBytesMax: 16_384 },
       entryBytesMax: 8192,
       proposalTimeoutMs,
@@ -140,7 +140,10 @@ export class Member {
     const member = { ...settings, name, peerUrls, clientUrls: [], clusterToken: '', clusterVersion: '2.3.0' }
     if (settings.isJoining !== true || this.#volume.disk.stat(`${directory}/log`) !== undefined) return member
     const others = settings.founders?.flat().filter((url) => !peerUrls.includes(url)) ?? []
-    return { ...member, joins: await findCluster({ peerUrls, others, client: environment.network.clientOf(name) }) }
+    return {
+      ...member,
+      joins: await fetchClusterToJoin({ peerUrls, others, client: environment.network.clientOf(name) }),
+    }
   }
 
   async #beforeForcing(view: MembershipView): Promise<void> {
@@ -160,7 +163,7 @@ export class Member {
     const machine = this.#machine
     const world = this.#world
     const { after } = this.process
-    const identity = { ...identityOf(settings), extra: randomHex(world) }
+    const identity = { ...deriveMemberAndClusterId(settings), extra: randomHex(world) }
     const { log, recovered } = openLogOn(this.#volume.disk, world, identity, this.#monotonicMs)
     const entries = [...recovered.entries]
     const { snapshot } = recovered
@@ -173,12 +176,12 @@ export class Member {
     this.#durable = new DurableLog(log, recovered, entries)
     machine.history.raft.watch(machine.id, this.#durable)
     const origin = Math.floor(world.random.next() * 2 ** 32)
-    const pipeline = createLocalPipeline({
+    const pipeline = createSingleThreadPipeline({
       opened: { log, recovered: { ...recovered, entries } },
       origin,
       monotonicMs: this.#monotonicMs,
       peers: this.#openPeers(settings),
-      founding: settings.joins === undefined ? encodeFounders(foundersOf(settings)) : null,
+      founding: settings.joins === undefined ? encodeInitialMembers(deriveInitialMembers(settings)) : null,
       random: seededRandom(origin),
       recentMax: world.drawn.snapshotEvery,
       createRaft: (options) => this.#createRaft(options),
@@ -218,7 +221,7 @@ export class Member {
     }
   }
 
-  #openPeers({ joins, peerUrls, founders = [] }: MemberSettings): Peers {
+  #openPeers({ joins, peerUrls, founders = [] }: MemberSettings): PeerTransport {
     const { name, environment } = this.#machine
     const { network } = environment
     const endpoint: Endpoint = {
@@ -228,7 +231,7 @@ export class Member {
       history: () => this.#history,
       hasData: () => this.view?.incarnation !== undefined && !this.#volume.isOutdated,
     }
-    const peers = createStreamPeers({
+    const peers = createStreamTransport({
       network: {
         openFrames: (options) => network.openFrames(endpoint, options),
         monotonicMs: this.#monotonicMs,
@@ -261,14 +264,14 @@ export class Member {
   }
 
   /** Like the real file, the record is written at once for a new peer, and otherwise within five seconds. */
-  #loadPeerLogs(owner: string): PeerLogs {
+  #loadPeerLogs(owner: string): PeerLogLossDetector {
     const stored = this.#volume.peerLogs
     let isDue = false
     const save = (): void => {
       isDue = false
       this.#volume.peerLogs = { owner, all: logs.all }
     }
-    const logs = new PeerLogs(stored?.owner === owner ? stored.all : {}, (isNewPeer) => {
+    const logs = new PeerLogLossDetector(stored?.owner === owner ? stored.all : {}, (isNewPeer) => {
       if (isNewPeer || !isDue) this.process.after(isNewPeer ? 1 : 5_000, save)
       isDue = true
     })

@@ -1,5 +1,5 @@
 /** Sends requests to the real `/v2/members` handler of a member, without HTTP. */
-import { createMembersPart, type Replica } from '@cluster/kv-server/one-thread'
+import { createMembersHandler, type Replica } from '@cluster/kv-server/one-thread'
 import { violated } from '@cluster/testing/sim'
 
 export type MembersRequest = {
@@ -15,7 +15,7 @@ export function requestMembers(
   { method, path = '', query = '', peerUrl }: MembersRequest,
   onResponse: (status: number, body: string) => void,
 ): void {
-  const handle = createMembersPart({
+  const handle = createMembersHandler({
     replica,
     authorizer: { isEnabled: false, check: (_, __, decide) => decide('allowed'), holdRights: () => () => true },
   })

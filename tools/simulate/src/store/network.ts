@@ -2,8 +2,8 @@
  * The network under the members' real transport: it carries handshakes, frames and plain requests between peer ports.
  * Frames are lost, duplicated and reordered, which is harsher than TCP and which the replica must tolerate.
  */
-import { decodePeerMessage, type MembershipView, type PeerNetwork, type StreamPeers } from '@cluster/replica/parts'
-import { violated, type World } from '@cluster/testing/sim'
+import { decodePeerMessage, type MembershipView, type PeerNetwork, type StreamTransport } from '@cluster/replica/parts'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import type { Process } from './process.ts'
 
@@ -17,7 +17,7 @@ export type Endpoint = {
   readonly hasData: () => boolean
 }
 
-type Listener = Endpoint & Pick<StreamPeers, 'receive' | 'answer'>
+type Listener = Endpoint & Pick<StreamTransport, 'receive' | 'answer'>
 type OpenOptions = Parameters<PeerNetwork['openFrames']>[0]
 type Opened = Awaited<ReturnType<PeerNetwork['openFrames']>>
 
@@ -28,13 +28,13 @@ const hostOf = (url: string): string => url.slice('http://'.length, url.lastInde
 const decisiveTypes = ['append-entries', 'append-accepted', 'install-snapshot', 'request-vote', 'vote', 'proposals']
 
 export class Network {
-  readonly #world: World
+  readonly #world: SimulationEnvironment
   readonly #isDetailed: boolean
   readonly #listeners = new Map<string, Listener>()
   /** For each machine whose streams of entries are stalled, the frames in its socket buffers. */
   readonly #stalled = new Map<string, (() => void)[]>()
 
-  constructor(world: World, isDetailed: boolean) {
+  constructor(world: SimulationEnvironment, isDetailed: boolean) {
     this.#world = world
     this.#isDetailed = isDetailed
   }

@@ -1,5 +1,5 @@
 /** The steps of an operator. scenarios.ts combines them. */
-import { violated, type World } from '@cluster/testing/sim'
+import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { Cluster } from './cluster.ts'
 import type { Machine } from './machine.ts'
 import { type MembersRequest, requestMembers } from './members-api.ts'
@@ -14,7 +14,7 @@ const withoutFaultsMsMax = 20_000
 
 export class Operator {
   readonly cluster: Cluster
-  readonly world: World
+  readonly world: SimulationEnvironment
 
   constructor(cluster: Cluster) {
     this.cluster = cluster

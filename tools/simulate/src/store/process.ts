@@ -1,16 +1,16 @@
 /** The lifetime of a simulated process: its timers wait while it is paused, and do nothing once it has ended. */
-import type { World } from '@cluster/testing/sim'
+import type { SimulationEnvironment } from '@cluster/testing/sim'
 
 /** The simulated duration of one event loop turn. Without it, virtual time would not advance. */
 const turnMs = 0.02
 
 export class Process {
-  readonly #world: World
+  readonly #world: SimulationEnvironment
   #isAlive = true
   /** The callbacks that became due during a pause; undefined if the process is not paused. */
   #missed: (() => void)[] | undefined
 
-  constructor(world: World) {
+  constructor(world: SimulationEnvironment) {
     this.#world = world
   }
 

@@ -7,12 +7,12 @@ import { promiseHooks } from 'node:v8'
 import { seededRandom } from '@cluster/prelude'
 import {
   describeViolation,
-  type Faults,
+  type FaultRates,
   provokeReelection,
   type SimOptions,
   type SimOutcome,
+  SimulationEnvironment,
   violated,
-  World,
 } from '@cluster/testing/sim'
 import { proposalTimeoutMs } from './clients.ts'
 import { Cluster } from './cluster.ts'
@@ -24,7 +24,7 @@ export type StoreSimOptions = SimOptions & {
   /** Default: as the seed draws it. */
   readonly scenario?: ScenarioName | undefined
   /** Replace some of the rates that the seed draws. */
-  readonly faults?: Partial<Faults> | undefined
+  readonly faults?: Partial<FaultRates> | undefined
 }
 
 const weighted = Object.entries<Scenario>(scenarios).flatMap((entry) =>
@@ -36,7 +36,7 @@ export async function simulateStore(seed: number, options: StoreSimOptions = {})
   const pick = <Item>(items: readonly Item[] = []): Item | undefined => items[Math.floor(random.next() * items.length)]
   const [name, scenario] = pick(weighted.filter(([one]) => one === (options.scenario ?? one))) ?? []
   const founders = pick(scenario?.founders)
-  const world = new World(seed, { ...(founders === undefined ? {} : { founders }), ...options.faults })
+  const world = new SimulationEnvironment(seed, { ...(founders === undefined ? {} : { founders }), ...options.faults })
   world.say(`scenario ${name}`)
   const cluster = new Cluster(world, options.isDetailed ?? false)
   const operator = new Operator(cluster)

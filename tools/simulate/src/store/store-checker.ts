@@ -1,6 +1,6 @@
 /** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
 import type { Replica } from '@cluster/kv-server/one-thread'
-import type { Command, Outcome, Store, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
+import type { Command, Store, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
 import { violated } from '@cluster/testing/sim'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
@@ -74,7 +74,7 @@ export class StoreChecker {
   }
 
   /** Linearizability: an operation takes effect between its call and its answer. */
-  ended(what: string, command: KeyCommand, began: number, outcome: Outcome): void {
+  ended(what: string, command: KeyCommand, began: number, outcome: StoreCommandResult): void {
     const index = outcome.kind === 'changed' ? outcome.event.index : outcome.index
     const isSeen = outcome.kind === 'changed' ? index > began : index >= began
     if (!isSeen) violated('linearizability', `${what} saw the store at ${index}, not at ${began}`)
@@ -151,7 +151,7 @@ export class StoreChecker {
   }
 }
 
-function answerOf(outcome: Outcome): string {
+function answerOf(outcome: StoreCommandResult): string {
   if (outcome.kind === 'changed') return `now ${outcome.event.node?.value ?? 'nothing'}`
   if (outcome.kind === 'refused') return `error ${outcome.code}`
   return outcome.kind === 'file' ? `read ${outcome.node.value}` : outcome.kind

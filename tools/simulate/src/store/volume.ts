@@ -1,7 +1,7 @@
 /** A data directory that an operator can unmount, copy or back up. */
-import type { PeerLogs } from '@cluster/replica/parts'
+import type { PeerLogLossDetector } from '@cluster/replica/parts'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
-import type { World } from '@cluster/testing/sim'
+import type { SimulationEnvironment } from '@cluster/testing/sim'
 import { type LogIdentity, openLog, openSnapshots, toAsyncDisk } from '@cluster/wal'
 import type { History } from './history.ts'
 
@@ -15,7 +15,7 @@ export type Volume = {
   /** An old copy may receive entries until it is refused, and has forgotten too much for Raft's invariants to hold. */
   readonly isOutdated?: boolean
   /** The content of the `.peers` file, which the real transport keeps outside the log's `Disk`. */
-  peerLogs: { readonly owner: string; readonly all: PeerLogs['all'] } | undefined
+  peerLogs: { readonly owner: string; readonly all: PeerLogLossDetector['all'] } | undefined
 }
 
 export const emptyVolume = (history: History): Volume => ({
@@ -27,10 +27,16 @@ export const emptyVolume = (history: History): Volume => ({
 
 export const copyOf = (volume: Volume): Volume => ({ ...volume, disk: volume.disk.fork() })
 
-export const randomHex = ({ random }: World): string => (2 ** 32 + Math.floor(random.next() * 2 ** 32)).toString(16)
+export const randomHex = ({ random }: SimulationEnvironment): string =>
+  (2 ** 32 + Math.floor(random.next() * 2 ** 32)).toString(16)
 
 /** @param identity used if the disk has no log yet */
-export const openLogOn = (disk: MemoryDisk, world: World, identity: LogIdentity, monotonicMs = () => 0) =>
+export const openLogOn = (
+  disk: MemoryDisk,
+  world: SimulationEnvironment,
+  identity: LogIdentity,
+  monotonicMs = () => 0,
+) =>
   openLog({
     disk,
     directory,
@@ -41,7 +47,7 @@ export const openLogOn = (disk: MemoryDisk, world: World, identity: LogIdentity,
   })
 
 /** The same copy as `kvctl backup` makes: the newest snapshot and all later entries, as committed, under new IDs. */
-export async function backupOf(source: Volume, world: World): Promise<Volume> {
+export async function backupOf(source: Volume, world: SimulationEnvironment): Promise<Volume> {
   const from = source.disk.fork()
   const backup = { ...emptyVolume(source.history), storeIndex: source.storeIndex }
   const ids = { clusterId: randomHex(world), memberId: randomHex(world), extra: '' }

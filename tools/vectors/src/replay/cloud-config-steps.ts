@@ -1,5 +1,5 @@
 /** The steps of a cloud-config in the form of the recordings, and the files that they leave. */
-import type { Step } from '@cluster/cloud-config'
+import type { ProvisioningStep } from '@cluster/cloud-config'
 import { goQuote } from '@cluster/go-text'
 import { encodeText } from '@cluster/unit-file'
 import { objectsIn, type RecordedCase } from '../recorded-cases.ts'
@@ -10,7 +10,7 @@ export const isOwnService = (unit: string): boolean => /^(etcd2?|fleet|locksmith
 /**
  * @param http path → body, served at http://127.0.0.1/
  */
-export function recordedSteps(steps: readonly Step[], http: RecordedCase): readonly RecordedCase[] {
+export function recordedSteps(steps: readonly ProvisioningStep[], http: RecordedCase): readonly RecordedCase[] {
   return steps.flatMap((step, index): readonly RecordedCase[] => {
     switch (step.kind) {
       case 'set-hostname':
@@ -56,8 +56,10 @@ const scriptPath = '/var/lib/coreos-cloudinit/scripts/RANDOM'
 const unitNamePath = '/var/lib/coreos-cloudinit/scripts/unit-name'
 const scriptUnit = 'coreos-cloudinit-RANDOM.service'
 
-const isPasswordOf = (step: Step | undefined, user: string): step is Extract<Step, { kind: 'set-password' }> =>
-  step?.kind === 'set-password' && step.user === user
+const isPasswordOf = (
+  step: ProvisioningStep | undefined,
+  user: string,
+): step is Extract<ProvisioningStep, { kind: 'set-password' }> => step?.kind === 'set-password' && step.user === user
 
 /** The original writes the password there, and quotes around the comment. */
 const recordedArguments = (words: readonly string[], hash: string): readonly string[] =>
@@ -99,7 +101,7 @@ export function machineFiles(recorded: RecordedCase): ReadonlyMap<string, Machin
 /** The files that the steps changed, sorted by path. */
 export function changedFiles(
   before: ReadonlyMap<string, MachineFile>,
-  steps: readonly Step[],
+  steps: readonly ProvisioningStep[],
 ): readonly RecordedCase[] {
   const files = new Map(before)
   for (const step of steps) applyToFiles(step, files)
@@ -116,7 +118,7 @@ export function changedFiles(
   })
 }
 
-function applyToFiles(step: Step, files: Map<string, MachineFile>): void {
+function applyToFiles(step: ProvisioningStep, files: Map<string, MachineFile>): void {
   if (step.kind === 'write-file') {
     const { path, text, mode, owner } = step
     files.set(path, { text, mode: `0${mode.toString(8).padStart(3, '0')}`, owner: ownerShown(owner) })

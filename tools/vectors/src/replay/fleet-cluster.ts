@@ -6,8 +6,8 @@ import { Agent } from 'node:http'
 import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import { connectFleet, type FleetClient } from '@cluster/fleet-api'
-import { fetchFleet } from '@cluster/fleet-api/browser'
-import { type AnyWorld, clientOfStore, openFleet } from '@cluster/fleetctl/test-support'
+import { createFetchFleetClient } from '@cluster/fleet-api/browser'
+import { type AnyWorld, createStoreBackedClient, openFleetClient } from '@cluster/fleetctl/test-support'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
 import type { ManualClock } from '@cluster/testing'
 import { startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
@@ -81,7 +81,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
       return { status: exchange.status() ?? 0, headers: exchange.headers(), text: exchange.text() }
     })
   const clientOf = (endpoint: string, machine: string): FleetClient =>
-    fetchFleet({
+    createFetchFleetClient({
       url: endpoint,
       fetch: async (url, { method, body, headers } = {}) => {
         const path = String(url).slice(endpoint.replace(/\/+$/, '').length)
@@ -95,7 +95,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     })
   /** fleetctl validates the settings itself. Endpoints that name this cluster are then redirected to it. */
   const open: AnyWorld['openFleet'] = async (context) => {
-    const real = await openFleet(context)
+    const real = await openFleetClient(context)
     const { settings, clock } = context
     const [endpoint = ''] = settings.endpoint.split(',')
     const machine = cluster.machines.find(
@@ -105,7 +105,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     const found =
       endpoint === `http://${storeAddress}`
         ? settings.driver === 'etcd' &&
-          clientOfStore(cluster.store, { prefix: settings.etcdKeyPrefix, clock, endpoint })
+          createStoreBackedClient(cluster.store, { prefix: settings.etcdKeyPrefix, clock, endpoint })
         : /^unix:\/\/\/(?:var\/)?run\/fleet.sock$|^file:/.test(endpoint)
           ? settings.driver === 'API' && clientOf(endpoint, here ?? '')
           : machine !== undefined && clientOf(endpoint, machine.id)
@@ -113,7 +113,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     // Other endpoints go to a closed port, so that no real server at those addresses is contacted.
     const nobody = `http://${storeAddress}`
     if (real.endpoint === 'http://127.0.0.1:2379') {
-      return openFleet({ ...context, settings: { ...settings, endpoint: nobody, requestTimeout: 60 } })
+      return openFleetClient({ ...context, settings: { ...settings, endpoint: nobody, requestTimeout: 60 } })
     }
     return endpoint.startsWith('http:') ? connectFleet({ endpoint: nobody, shownAs: endpoint }) : real
   }

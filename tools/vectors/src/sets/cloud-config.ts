@@ -4,7 +4,12 @@
  */
 import { createHash } from 'node:crypto'
 import { gunzipSync } from 'node:zlib'
-import { type CloudConfigFinding, type Machine, type Plan, planCloudConfig } from '@cluster/cloud-config'
+import {
+  type CloudConfigFinding,
+  type CloudConfigPlan,
+  planCloudConfig,
+  type TargetMachineFacts,
+} from '@cluster/cloud-config'
 import { encodeText } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { longTextIn, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
@@ -51,7 +56,7 @@ function userDataOf(recorded: RecordedCase): string | Uint8Array | undefined {
   }
 }
 
-function machineOf(recorded: RecordedCase): Machine {
+function machineOf(recorded: RecordedCase): TargetMachineFacts {
   const files = machineFiles(recorded)
   const textOf = (path: string): string | undefined => files.get(path)?.text
   const variables = objectIn(recorded, 'env')
@@ -135,7 +140,7 @@ function reportDifferences(expected: RecordedCase, findings: readonly CloudConfi
 /**
  * A refused plan must have no steps. The original must have failed too, unless the error is one that only we report.
  */
-function refusalDifferences(expected: RecordedCase, { findings, steps }: Plan): readonly Difference[] {
+function refusalDifferences(expected: RecordedCase, { findings, steps }: CloudConfigPlan): readonly Difference[] {
   const errors = findings.filter(({ severity }) => severity === 'error')
   const isRefusedThere =
     Object.hasOwn(expected, 'error') ||
@@ -145,7 +150,11 @@ function refusalDifferences(expected: RecordedCase, { findings, steps }: Plan): 
   return [...differences([], steps, 'steps'), ...(isRefusedThere ? [] : differences([], ours, 'refused'))]
 }
 
-function appliedDifferences(recorded: RecordedCase, expected: RecordedCase, plan: Plan): readonly Difference[] {
+function appliedDifferences(
+  recorded: RecordedCase,
+  expected: RecordedCase,
+  plan: CloudConfigPlan,
+): readonly Difference[] {
   if (Object.hasOwn(expected, 'error')) return [{ at: 'error', expected: expected['error'], actual: undefined }]
   const isOnlyRead = !Object.hasOwn(expected, 'steps') || JSON.stringify(recorded['args'])?.includes('-validate')
   if (isOnlyRead) return []

@@ -2,10 +2,10 @@
 import {
   commandArguments,
   type ExecCommand,
-  environmentOf,
   evaluateUnit,
   expandSpecifiers,
   mergeEnvironments,
+  parseEnvAssignments,
   parseEnvironmentFile,
   parseExecLine,
 } from '@cluster/unit-file'
@@ -53,7 +53,7 @@ function shownCommands(expected: unknown, commands: readonly ExecCommand[]): rea
 }
 
 /** What systemd gives every process of the system manager, as far as a recorded case asks for it. */
-const managerEnvironment = environmentOf(['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'])
+const managerEnvironment = parseEnvAssignments(['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'])
 
 function compareStart(recorded: RecordedCase): readonly Difference[] {
   const unitName = textIn(recorded, 'unit')
@@ -62,7 +62,7 @@ function compareStart(recorded: RecordedCase): readonly Difference[] {
   const file = parseEnvironmentFile(
     recorded['environmentFile'] === undefined ? '' : textIn(recorded, 'environmentFile'),
   )
-  const environment = mergeEnvironments(managerEnvironment, environmentOf(given), file.environment)
+  const environment = mergeEnvironments(managerEnvironment, parseEnvAssignments(given), file.environment)
   const messages = [
     ...line.findings,
     ...file.invalid.map((assignment) => ({

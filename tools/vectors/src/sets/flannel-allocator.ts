@@ -5,15 +5,15 @@
 import { assert, type Random, seededRandom } from '@cluster/prelude'
 import {
   type Allocation,
-  type AllocationAnswer,
   type AllocationStep,
+  type AllocationStepResult,
   beginAllocation,
   continueAllocation,
   describeSubnet,
-  encodeAttributes,
-  flannel09Policy,
+  encodeLeaseAttributes,
+  flannelV09AllocationPolicy,
   formatNet6,
-  isFinished,
+  isAllocationFinished,
   type ListedLease,
   parseIp4,
   parseNet4,
@@ -122,8 +122,12 @@ function runAllocation(
       ? {}
       : { previous: { ...(v4 === undefined ? {} : { v4 }), ...(v6 === undefined ? {} : { v6 }) } }
   const store = createStore(recorded, random)
-  let allocation: Allocation = beginAllocation({ config: reading.value.config, publicIp, ...previous }, flannel09Policy)
-  while (!isFinished(allocation)) allocation = continueAllocation(allocation, store.answer(allocation.step), random)
+  let allocation: Allocation = beginAllocation(
+    { config: reading.value.config, publicIp, ...previous },
+    flannelV09AllocationPolicy,
+  )
+  while (!isAllocationFinished(allocation))
+    allocation = continueAllocation(allocation, store.answer(allocation.step), random)
   const { step } = allocation
   if (step.kind === 'acquired')
     return { result: step.ttlSeconds === undefined ? 'ok reservation' : 'ok lease', ops: store.ops, key: step.key }
@@ -143,13 +147,13 @@ function createStore(recorded: RecordedCase, random: Random) {
   const ops: string[] = []
   let lostCreates = Number(inject['lost_creates'] ?? 0)
 
-  const list = (): AllocationAnswer => {
+  const list = (): AllocationStepResult => {
     ops.push('list')
     const readings = shuffled([...entries.values()], random).map(readLease)
     const leases: readonly ListedLease[] = readings.flatMap((one) => (one.kind === 'lease' ? [one.lease] : []))
     return { kind: 'listed', listing: { leases } }
   }
-  const create = (key: string, ttlSeconds: number): AllocationAnswer => {
+  const create = (key: string, ttlSeconds: number): AllocationStepResult => {
     if (inject['create_transport_error'] === true) {
       ops.push(`create-failed ${key}`)
       return { kind: 'no-answer', text: 'connection refused' }
@@ -166,7 +170,7 @@ function createStore(recorded: RecordedCase, random: Random) {
     ops.push(`create ${key} ttl=${ttlSeconds}`)
     return { kind: 'done' }
   }
-  const answer = (step: AllocationStep): AllocationAnswer => {
+  const answer = (step: AllocationStep): AllocationStepResult => {
     switch (step.kind) {
       case 'list':
         return list()
@@ -202,7 +206,7 @@ function compareKey(recorded: RecordedCase): readonly Difference[] {
     subnet: subnet.v4 === undefined ? undefined : describeSubnet({ v4: subnet.v4 }),
     ipv6_subnet: subnet.v6 === undefined ? undefined : formatNet6(subnet.v6),
     key_again: subnetKey(subnet),
-    attrs_again: encodeAttributes(attributes),
+    attrs_again: encodeLeaseAttributes(attributes),
   })
 }
 

@@ -1,7 +1,7 @@
 /** Recorded from flannel v0.9.1, v0.17.0, v0.20.2 and v0.28.9: the text of a configuration → what it means. */
 import {
   type ConfigProblem,
-  type ConfigProfile,
+  type ConfigValidationProfile,
   formatIp4,
   formatIp6,
   formatNet4,
@@ -13,7 +13,7 @@ import { differences } from '../differences.ts'
 import { isRecorded, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
-const releases = ['v0.9.1', 'v0.17.0', 'v0.20.2', 'v0.28.9'] as const satisfies readonly ConfigProfile[]
+const releases = ['v0.9.1', 'v0.17.0', 'v0.20.2', 'v0.28.9'] as const satisfies readonly ConfigValidationProfile[]
 
 /** Every case once for each release that was recorded, under the rules of that release. */
 export const flannelConfig: VectorSet = {
@@ -33,7 +33,7 @@ export const flannelConfig: VectorSet = {
       ),
 }
 
-function compare(recorded: RecordedCase, release: ConfigProfile): readonly Difference[] {
+function compare(recorded: RecordedCase, release: ConfigValidationProfile): readonly Difference[] {
   const expected = objectIn(objectIn(recorded, 'expect'), release)
   const reading = parseNetworkConfig(textIn(recorded, 'config'), release)
   const config = objectIn(expected, 'config')
@@ -63,7 +63,7 @@ function errorShown(expected: RecordedCase, { kind, message }: ConfigProblem): R
 }
 
 /** As it was recorded: the members that the release has. */
-function shown(config: NetworkConfig, release: ConfigProfile): RecordedCase {
+function shown(config: NetworkConfig, release: ConfigValidationProfile): RecordedCase {
   const { ipv6 } = config
   return {
     Network: formatNet4(config.network),

@@ -4,8 +4,8 @@
  */
 import {
   fleetPolicy,
+  type LocalMachine,
   type MachineTask,
-  type OwnMachine,
   planMachine,
   type TargetUnit,
   targetUnits,
@@ -38,7 +38,7 @@ function compareRound(recorded: RecordedCase): readonly Difference[] {
     const target = each['target']
     return typeof target === 'string' ? { ...unitOf(each), machine: target } : unitOf(each)
   })
-  const own: OwnMachine = {
+  const own: LocalMachine = {
     ...machineOf(objectIn(recorded, 'machine')),
     isRegistered: recorded['registryMachineID'] !== '',
   }

@@ -5,8 +5,8 @@
 import {
   applyTasks,
   type ClusterState,
-  type ClusterTask,
   checkPlacement,
+  type EngineTask,
   fleetPolicy,
   planCluster,
   targetUnits,
@@ -28,7 +28,7 @@ type Schedule = Readonly<Record<string, string | null>>
 
 /** The state after each round, the first one included, until one has nothing to do. */
 type Course = {
-  readonly rounds: readonly { readonly tasks: readonly ClusterTask[]; readonly after: ClusterState }[]
+  readonly rounds: readonly { readonly tasks: readonly EngineTask[]; readonly after: ClusterState }[]
   readonly settled?: ClusterState
 }
 
@@ -115,7 +115,7 @@ function stateOf(recorded: RecordedCase): ClusterState {
 }
 
 function runRounds(state: ClusterState): Course {
-  const rounds: { readonly tasks: readonly ClusterTask[]; readonly after: ClusterState }[] = []
+  const rounds: { readonly tasks: readonly EngineTask[]; readonly after: ClusterState }[] = []
   for (let current = state; rounds.length < roundsMax; ) {
     const { tasks } = planCluster(current, fleetPolicy)
     if (tasks.length === 0) return { rounds, settled: current }
@@ -148,7 +148,7 @@ const wantedBy = (state: ClusterState, machine: ClusterState['machines'][number]
     ]),
   )
 
-const recordedTask = ({ kind, unit, machine, reason }: ClusterTask): RecordedCase => ({
+const recordedTask = ({ kind, unit, machine, reason }: EngineTask): RecordedCase => ({
   type: kind === 'schedule' ? 'AttemptScheduleUnit' : 'UnscheduleUnit',
   unit,
   machine,

@@ -14,7 +14,7 @@ import {
   mangleUnitName,
   parseFleetName,
   parseUnitName,
-  pathRemark,
+  pathEscapeProblem,
   unescapeName,
   unescapePath,
 } from '@cluster/unit-file'
@@ -104,12 +104,12 @@ function escapeCase(text: string): RecordedCase {
   return {
     escape: escapeName(text),
     pathEscape: nullIfRefused(path),
-    pathEscapeMessage: pathMessage(pathRemark(text), path.ok),
+    pathEscapeMessage: pathMessage(pathEscapeProblem(text), path.ok),
     fleet: { escape: goEscapeName(text), pathEscape: goEscapePath(text) },
   }
 }
 
-function pathMessage(remark: ReturnType<typeof pathRemark>, isEscaped: boolean): string | undefined {
+function pathMessage(remark: ReturnType<typeof pathEscapeProblem>, isEscaped: boolean): string | undefined {
   if (remark === undefined) return undefined
   const isInvalid = remark === 'empty' || remark === 'too-long'
   const expectation = isInvalid ? 'a valid' : remark === 'relative' ? 'an absolute' : 'a normalized'

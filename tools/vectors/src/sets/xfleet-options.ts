@@ -2,9 +2,9 @@
 import {
   checkFleetOptions,
   checkFleetUnitName,
-  fleetItems,
   hashOptions,
   parseFleetName,
+  rawXFleetValues,
   readOptions,
   readRequirements,
   renderOptions,
@@ -42,7 +42,7 @@ function read(name: string, content: string): { readonly fields: Fields; readonl
   if (!parsed.ok) return { fields: { nameError, parseError: parsed.error.message }, warnings: [] }
   const options = parsed.value
   const requirements = readRequirements(name, options, 'fleet')
-  const items = fleetItems(options)
+  const items = rawXFleetValues(options)
   const combinations = checkFleetOptions(options)
   return {
     warnings: unrecognizedFleetKeys(options).map(unrecognizedFleetKeyMessage),
