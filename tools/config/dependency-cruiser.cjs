@@ -99,7 +99,7 @@ module.exports = {
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
           // `@cluster/trust/files`: the storage ports on disk.
           '^libs/trust/src/trust-directory\\.ts$',
-          // The data directory, for findRole and openProxy.
+          // The data directory, for decideMemberOrProxy and openProxy.
           '^libs/kv-server/src/discovery/cluster-files\\.ts$',
         ],
       },

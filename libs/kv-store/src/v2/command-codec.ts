@@ -9,7 +9,7 @@ const formatVersion = 1
  * Older members must be able to read what we write, so raise this one release after `formatVersion`
  * (docs/formats/peer.md).
  */
-const writtenVersion = 1
+const writtenFormatVersion = 1
 
 const kindBytes = {
   set: 1,
@@ -56,7 +56,7 @@ export function encodeCommand(
   at: number,
   codec: Latin1Codec = portableLatin1Codec,
 ): number {
-  into[at] = writtenVersion
+  into[at] = writtenFormatVersion
   into[at + 1] = kindBytes[command.kind]
   const flagsAt = at + 2
   switch (command.kind) {
