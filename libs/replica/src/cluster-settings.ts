@@ -5,7 +5,6 @@ import { createHash } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
 import { encodeInitialMembers } from './founding.ts'
-import type { PeerListenerOptions } from './threads/consensus-worker.ts'
 
 export type ClusterSettings = {
   /**
@@ -28,23 +27,10 @@ export type ClusterSettings = {
   readonly trustsNetwork?: boolean | undefined
 }
 
-export type ResolvedSettings = {
-  readonly url: string
-  /** The cluster ID. It is used only if the log is new. */
-  readonly clusterId: string
-  readonly founding: Uint8Array | null
-  readonly peerPort: PeerListenerOptions
-}
+export type ResolvedSettings = ReturnType<typeof resolveSettings>
 
 /** @throws ReplicaError `replica/invalid-member` */
-export function resolveSettings({
-  id,
-  members,
-  joins,
-  listen,
-  tls,
-  trustsNetwork = false,
-}: ClusterSettings): ResolvedSettings {
+export function resolveSettings({ id, members, joins, listen, tls, trustsNetwork = false }: ClusterSettings) {
   const all = Object.entries(members)
     .map(([id, url]) => ({ id, url }))
     .sort((left, right) => (left.id < right.id ? -1 : 1))
@@ -63,6 +49,7 @@ export function resolveSettings({
   return {
     url,
     // Initial members with different member lists derive different cluster IDs, and so reject each other.
+    // The ID is used only if the log is new.
     clusterId: joins ?? createHash('sha256').update(JSON.stringify(all)).digest('hex').slice(0, 16),
     founding: joins === undefined ? encodeInitialMembers(listed) : null,
     peerPort: {

@@ -4,15 +4,7 @@
  */
 import type { Clock } from '@cluster/prelude'
 
-export interface ClusterTime {
-  nowMs(): number
-  /** The latest time found in the log or a snapshot; 0: none. */
-  readonly loggedMs: number
-  /** Records a time from the log or a snapshot. `nowMs` is never earlier from then on. */
-  notBefore(timeMs: number): void
-  /** Adjusts to `timeMs`, which another member read from the cluster's clock within the last `withinMs`. */
-  follow(timeMs: number, withinMs: number): void
-}
+export type ClusterTime = ReturnType<typeof createClusterTime>
 
 /** A clock difference from the other members below this is not corrected. */
 const toleranceMs = 250
@@ -21,7 +13,7 @@ const toleranceMs = 250
  * Creates a clock that ignores changes of the wall clock. Until the first `follow`, it starts from the wall clock, or
  * from the last time in the log if that is later.
  */
-export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): ClusterTime {
+export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>) {
   let offsetMs = clock.nowMs() - clock.monotonicMs()
   let loggedMs = 0
   const nowMs = (): number => offsetMs + clock.monotonicMs()
@@ -32,11 +24,14 @@ export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>): 
   }
   return {
     nowMs,
+    /** The latest time found in the log or a snapshot; 0: none. */
     get loggedMs() {
       return loggedMs
     },
+    /** Records a time from the log or a snapshot. `nowMs` is never earlier from then on. */
     notBefore,
-    follow: (timeMs, withinMs) => {
+    /** Adjusts to `timeMs`, which another member read from the cluster's clock within the last `withinMs`. */
+    follow: (timeMs: number, withinMs: number): void => {
       // Corrects only the difference that network delay cannot explain, so that a late answer never makes the clock
       // worse.
       const ownMs = nowMs()

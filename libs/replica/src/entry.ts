@@ -15,19 +15,11 @@ export const entryKind = {
   configuration: 3,
 } as const satisfies { readonly [Kind in Entry['kind']]: number }
 
+const entryKindNames = ['command', 'empty', 'configuration'] as const
+
 /** Raft's name for a stored kind. Undefined if a newer version wrote it. */
-export function decodeEntryKind(kind: number): Entry['kind'] | undefined {
-  switch (kind) {
-    case entryKind.command:
-      return 'command'
-    case entryKind.empty:
-      return 'empty'
-    case entryKind.configuration:
-      return 'configuration'
-    default:
-      return undefined
-  }
-}
+export const decodeEntryKind = (kind: number): Entry['kind'] | undefined =>
+  entryKindNames.find((name) => entryKind[name] === kind)
 
 /**
  * The header before a command: proposer's process ID (4 bytes), sequence number (4), time (8, float). All little

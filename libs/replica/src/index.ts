@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 
-export type { SnapshotLimits } from './apply/snapshotter.ts'
+export type { SnapshotLimits } from './apply/replica-options.ts'
 export type { ClusterSettings } from './cluster-settings.ts'
 export type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export type { ElectionTiming } from './consensus/timing.ts'

@@ -2,23 +2,15 @@
 import type { Meter } from '@cluster/prelude'
 import type { ProposalFailure } from './replica.ts'
 
-export interface ReplicaMetrics {
-  readonly flushed: (seconds: number, entries: number) => void
-  readonly snapshotEnded: (outcome: 'written' | 'failed', seconds: number) => void
-  readonly proposalFailed: (failure: ProposalFailure) => void
-  /** Sets the gauges. Called once a second. */
-  readonly state: (state: {
-    readonly appliedIndex: number
-    readonly term: number
-    readonly pending: number
-    readonly problems: number
-    readonly hasRoom: boolean
-    /** Undefined if the delay is not measured. */
-    readonly loopDelaySeconds: number | undefined
-  }) => void
+export type ReplicaMetrics = ReturnType<typeof createReplicaMetrics>
+
+type Gauges = Readonly<Record<'appliedIndex' | 'term' | 'pending' | 'problems', number>> & {
+  readonly hasRoom: boolean
+  /** Undefined if the delay is not measured. */
+  readonly loopDelaySeconds: number | undefined
 }
 
-export function createReplicaMetrics(meter: Meter, prefix: string): ReplicaMetrics {
+export function createReplicaMetrics(meter: Meter, prefix: string) {
   const flushSeconds = meter.histogram(`${prefix}_log_flush_seconds`, 'How long one fdatasync of the log took')
   const batchEntries = meter.histogram(`${prefix}_log_batch_entries`, 'Entries made durable by one flush')
   const snapshotSeconds = meter.histogram(`${prefix}_snapshot_seconds`, 'How long a snapshot took', ['outcome'])
@@ -32,13 +24,14 @@ export function createReplicaMetrics(meter: Meter, prefix: string): ReplicaMetri
   const room = meter.gauge(`${prefix}_disk_has_room`, '1 while the disk has room for writes of clients')
   const delay = meter.gauge(`${prefix}_loop_delay_seconds`, 'The longest delay of the event loop in the last second')
   return {
-    flushed: (seconds, entries) => {
+    flushed: (seconds: number, entries: number) => {
       flushSeconds.observe(seconds)
       batchEntries.observe(entries)
     },
-    snapshotEnded: (outcome, seconds) => snapshotSeconds.observe(seconds, { outcome }),
-    proposalFailed: (reason) => failures.add({ reason }),
-    state: (state) => {
+    snapshotEnded: (outcome: 'written' | 'failed', seconds: number) => snapshotSeconds.observe(seconds, { outcome }),
+    proposalFailed: (reason: ProposalFailure) => failures.add({ reason }),
+    /** Sets the gauges. Called once a second. */
+    state: (state: Gauges) => {
       applied.set(state.appliedIndex)
       term.set(state.term)
       pending.set(state.pending)

@@ -6,7 +6,7 @@
 
 export { startReplica } from './apply/replica-loop.ts'
 export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
-export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/snapshotter.ts'
+export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 export type { ElectionTiming } from './consensus/timing.ts'
 export { foreignDataDirectoryError } from './errors.ts'

@@ -37,11 +37,7 @@ export type CommandEnvelope = { readonly kind: number; readonly content: Uint8Ar
  */
 export type CommandEnvelopeResult<Outcome> = { readonly outcome: Outcome } | undefined
 
-export type StateMachineWithMembers<Outcome> = {
-  readonly machine: StateMachine<CommandEnvelope, CommandEnvelopeResult<Outcome>>
-  readonly membership: MembershipStore
-  readonly members: () => readonly Member[]
-}
+export type StateMachineWithMembers<Outcome> = ReturnType<typeof wrapWithMemberList<unknown, Outcome>>
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
@@ -72,10 +68,7 @@ export const commandEnvelopeCodec: ZeroCopyCommandCodec<CommandEnvelope> = {
 
 type Listed = { readonly members: readonly Member[]; readonly removed: readonly string[] }
 
-export function wrapWithMemberList<Command, Outcome>(
-  inner: StateMachine<Command, Outcome>,
-  codec: Codec<Command>,
-): StateMachineWithMembers<Outcome> {
+export function wrapWithMemberList<Command, Outcome>(inner: StateMachine<Command, Outcome>, codec: Codec<Command>) {
   let listed: Listed = { members: [], removed: [] }
   const allBut = (id: string): readonly Member[] => listed.members.filter((member) => member.id !== id)
   const put = (member: Member): void => {

@@ -8,15 +8,13 @@ import {
   readProposerProcessId,
 } from '../entry.ts'
 import { ReplicaError } from '../errors.ts'
-import type { StateMachine, ZeroCopyCommandCodec } from '../state-machine.ts'
 import type { ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'
 import { entryRecordHeaderBytes, type MessageReceiver } from '../threads/records.ts'
 import type { AppliedMembership } from './membership.ts'
 import type { ProposalQueue } from './proposals.ts'
+import type { ReplicaOptions } from './replica-options.ts'
 
-export type ApplierOptions<Command, Outcome> = {
-  readonly machine: Pick<StateMachine<Command, Outcome>, 'apply'>
-  readonly codec: Pick<ZeroCopyCommandCodec<Command>, 'decode'>
+export type ApplierOptions<Command, Outcome> = Pick<ReplicaOptions<Command, Outcome>, 'machine' | 'codec'> & {
   readonly proposals: Pick<ProposalQueue<Command, Outcome>, 'take' | 'tell'>
   readonly membership: Pick<AppliedMembership, 'applyFounding' | 'applyChange' | 'noteCommand'>
   /** The random ID that marks this process's proposals in the log. */

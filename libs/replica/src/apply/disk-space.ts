@@ -1,16 +1,10 @@
-/** Checks whether the disk has space for client writes, and logs each change once. */
-import type { Logger } from '@cluster/prelude'
+import type { ApplyContext } from './context.ts'
 
-export type DiskSpaceCheckOptions = {
+export type DiskSpaceCheckOptions = Pick<ApplyContext, 'isServing' | 'log' | 'directory'> & {
   readonly hasRoom: () => boolean
-  /** Changes are logged only while the member serves clients. */
-  readonly isServing: () => boolean
-  readonly log: Logger
-  /** The data directory, for the log messages. */
-  readonly directory: string
 }
 
-/** Returns a function that tells whether the disk has space. */
+/** Returns a function that tells whether the disk has space. Changes are logged only while the member serves. */
 export function createDiskSpaceCheck({ hasRoom, isServing, log, directory }: DiskSpaceCheckOptions): () => boolean {
   let isFull = false
   return () => {

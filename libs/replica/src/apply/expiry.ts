@@ -12,22 +12,13 @@ export type ExpirySchedulerOptions = {
   readonly timers: Timers
 }
 
-export interface ExpiryScheduler {
-  /** Reschedules the timer. Call it whenever the earliest deadline may have changed. */
-  look(): void
-  stop(): void
-}
+export type ExpiryScheduler = ReturnType<typeof createExpiryScheduler>
 
 const cadenceMs = 500
 /** `setTimeout` overflows after about 24 days, so longer waits are split. */
 const timerMsMax = 86_400_000
 
-export function createExpiryScheduler({
-  nextDeadlineMs,
-  nowMs,
-  propose,
-  timers,
-}: ExpirySchedulerOptions): ExpiryScheduler {
+export function createExpiryScheduler({ nextDeadlineMs, nowMs, propose, timers }: ExpirySchedulerOptions) {
   let lastMs = Number.NEGATIVE_INFINITY
   let armedForMs: number | undefined
   let cancel: (() => void) | undefined
@@ -72,6 +63,7 @@ export function createExpiryScheduler({
   }
 
   return {
+    /** Reschedules the timer. Call it whenever the earliest deadline may have changed. */
     look,
     stop: () => {
       isStopped = true

@@ -1,26 +1,15 @@
 /** Collects the member's problems and metrics: disk space, slow flushes, overload, and state hashes that differ. */
-import { assert, type Logger, type Meter } from '@cluster/prelude'
+import { assert } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
 import { HealthProblemTracker, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
 import type { ProposalFailure } from '../replica.ts'
-import type { HashableState } from '../state-machine.ts'
 import type { LogFlushSample } from '../threads/pipeline-memory.ts'
-import type { Timers } from '../timers.ts'
-import { createDiskSpaceCheck, type DiskSpaceCheckOptions } from './disk-space.ts'
+import type { ApplyContext } from './context.ts'
+import { createDiskSpaceCheck } from './disk-space.ts'
 import { slowProposalSeconds } from './proposals.ts'
 import { StateHashChecker } from './state-hashes.ts'
-
-export type ReplicaHealthOptions = DiskSpaceCheckOptions & {
-  readonly content: HashableState | undefined
-  readonly timers: Timers
-  readonly log: Logger
-  readonly meter: Meter
-  readonly metricsPrefix: string
-  /** Called when a majority agrees on a state hash that differs from this member's. */
-  readonly onDiverged: (error: ReplicaError) => void
-}
 
 const slowFlushSeconds = 0.1
 /** A diverged member runs this much longer, so that the others receive its hash and report it too. */
@@ -32,16 +21,17 @@ export class ReplicaHealth {
   readonly metrics: ReplicaMetrics
   /** Whether the disk has space for client writes. */
   readonly hasRoom: () => boolean
-  readonly #options: ReplicaHealthOptions
+  readonly #context: ApplyContext
   /** The total duration of the slow flushes since the last fast one. */
   #slowFlushesSeconds = 0
 
-  constructor(options: ReplicaHealthOptions) {
-    this.#options = options
-    this.problems = new HealthProblemTracker(options.log)
-    this.hashes = new StateHashChecker(options.content, options.timers)
-    this.metrics = createReplicaMetrics(options.meter, options.metricsPrefix)
-    this.hasRoom = createDiskSpaceCheck(options)
+  constructor(context: ApplyContext) {
+    const { machine, pipeline, timers, log, meter, metricsPrefix } = context
+    this.#context = context
+    this.problems = new HealthProblemTracker(log)
+    this.hashes = new StateHashChecker(machine.content, timers)
+    this.metrics = createReplicaMetrics(meter, metricsPrefix)
+    this.hasRoom = createDiskSpaceCheck({ ...context, hasRoom: () => pipeline.hasRoom })
   }
 
   /** One sentence for each current problem. */
@@ -62,12 +52,12 @@ export class ReplicaHealth {
   }
 
   compareHashes(self: MemberId, voters: readonly MemberId[]): void {
-    const { timers, onDiverged } = this.#options
+    const { timers, fail } = this.#context
     try {
       this.problems.note(this.hashes.compare(self, voters))
     } catch (error) {
       assert(error instanceof ReplicaError, 'a comparison throws only replica/wrong-state')
-      timers.after(divergedExitDelayMs, () => onDiverged(error))
+      timers.after(divergedExitDelayMs, () => fail(error))
     }
   }
 }

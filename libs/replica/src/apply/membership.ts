@@ -8,7 +8,7 @@ import {
   membersOf,
 } from '@cluster/raft'
 import type { SnapshotMetadata } from '../entry.ts'
-import { NotCommitted } from '../errors.ts'
+import { memberRemovedError, NotCommitted } from '../errors.ts'
 import {
   decodeInitialMembers,
   type InitialMember,
@@ -22,36 +22,20 @@ import {
   type MembershipStore,
   toConfigurationChange,
 } from '../member-changes.ts'
-import { checkMembershipChange, type MembershipPolicy } from '../membership-rules.ts'
+import { checkMembershipChange } from '../membership-rules.ts'
 import type { MembershipChangeOptions, ProposalFailure } from '../replica.ts'
-import type { OpenedLogState } from '../threads/messages.ts'
-import type { Timers } from '../timers.ts'
 import type { MembershipView } from '../transport/peers.ts'
-import type { ConsensusThreadSender } from './consensus-link.ts'
-
-export type AppliedMembershipOptions = {
-  readonly store: MembershipStore
-  readonly link: Pick<ConsensusThreadSender, 'send' | 'trySend'>
-  readonly timers: Pick<Timers, 'after'>
-  /** The cluster ID and member ID that are stored in the log. Available once the log is open. */
-  readonly identity: () => OpenedLogState['identity']
-  /** This process's random ID, which makes the IDs (tickets) of its membership requests unique. */
-  readonly origin: number
-  readonly timeoutMs: number
-  readonly policy: MembershipPolicy | undefined
-  readonly appliedIndex: () => number
-  /** The cluster time: the clock that all members share, in ms since 1970. */
-  readonly nowMs: () => number
-  /** Called when the removal of this member is applied. */
-  readonly onRemoved: () => void
-}
+import type { ApplyContext } from './context.ts'
 
 type ChangeRequest = { readonly ticket: string; readonly change: MembershipChange; readonly timeMs: number }
 
 const retryMs = 250
+/** A member that applies its own removal runs this much longer, so that the client that asked for it gets an answer. */
+const removedExitDelayMs = 1000
 
 export class AppliedMembership {
-  readonly #options: AppliedMembershipOptions
+  readonly #context: ApplyContext
+  readonly #store: MembershipStore
   /** The callbacks of pending membership changes, by request ID. */
   readonly #waiting = new Map<string, (error: Error | undefined) => void>()
   #lastTicket = 0
@@ -63,8 +47,9 @@ export class AppliedMembership {
   /** The cluster's unique ID (incarnation) and member list as last sent to the consensus thread, to detect changes. */
   #published: string | undefined
 
-  constructor(options: AppliedMembershipOptions) {
-    this.#options = options
+  constructor(context: ApplyContext, store: MembershipStore) {
+    this.#context = context
+    this.#store = store
   }
 
   get configuration(): Configuration {
@@ -92,17 +77,17 @@ export class AppliedMembership {
   }
 
   get view(): MembershipView {
-    const { identity, origin, store } = this.#options
+    const { identity, pipeline } = this.#context
     const { memberId: self, clusterId, extra } = identity()
     const incarnation = this.#incarnation ?? undefined
-    const log = { incarnation: extra || '0', origin }
-    return { self, clusterId, incarnation, log, configuration: this.#configuration, ...store.read(clusterId) }
+    const log = { incarnation: extra || '0', origin: pipeline.origin }
+    return { self, clusterId, incarnation, log, configuration: this.#configuration, ...this.#store.read(clusterId) }
   }
 
   /** Applies the bootstrap entry (index 1), which lists the initial members. */
   applyFounding(data: Uint8Array): void {
-    this.#configuration = initialConfiguration(data, this.#options.identity().memberId)
-    this.#options.store.found(decodeInitialMembers(data))
+    this.#configuration = initialConfiguration(data, this.#context.identity().memberId)
+    this.#store.found(decodeInitialMembers(data))
   }
 
   /**
@@ -116,20 +101,20 @@ export class AppliedMembership {
 
   /** Applies a configuration entry. */
   applyChange(index: number, data: Uint8Array): void {
-    const { store, identity, onRemoved } = this.#options
+    const { identity, timers, fail } = this.#context
     const change = decodeChange(data)
     const requested = decodeChangeRequest(change)
     if (requested?.change.kind === 'force') {
       this.#configuration = singleMemberConfiguration(requested.change.id)
       this.#incarnation = requested.change.incarnation
-      store.change(requested.change, index)
+      this.#store.change(requested.change, index)
       return
     }
     const after = changeConfiguration(this.#configuration, change)
     if (after.ok) {
       this.#configuration = after.value
       if (requested?.change.kind === 'add') this.#lastAdditionIndex = index
-      if (requested !== undefined) store.change(requested.change, index)
+      if (requested !== undefined) this.#store.change(requested.change, index)
       this.publish()
     }
     if (requested === undefined) return
@@ -137,7 +122,7 @@ export class AppliedMembership {
     // While the log is replayed, a later `--force-new-cluster` entry may undo this member's removal, so it is checked
     // afterwards.
     if (this.#isRecovered && requested.change.kind === 'remove' && requested.change.id === identity().memberId)
-      onRemoved()
+      timers.after(removedExitDelayMs, () => fail(memberRemovedError()))
   }
 
   noteSilent(members: readonly MemberId[]): void {
@@ -146,7 +131,7 @@ export class AppliedMembership {
 
   /** Loads the membership from the metadata of a restored snapshot. */
   restore(head: SnapshotMetadata | undefined): void {
-    this.#configuration = head?.configuration ?? singleMemberConfiguration(this.#options.identity().memberId)
+    this.#configuration = head?.configuration ?? singleMemberConfiguration(this.#context.identity().memberId)
     this.#incarnation = head?.incarnation
   }
 
@@ -163,7 +148,7 @@ export class AppliedMembership {
     if (!this.#isRecovered) return
     const { view } = this
     const key = `${view.incarnation} ${view.rendered}`
-    if (key !== this.#published && this.#options.link.trySend({ type: 'membership', view })) this.#published = key
+    if (key !== this.#published && this.#context.link.trySend({ type: 'membership', view })) this.#published = key
   }
 
   /**
@@ -172,9 +157,9 @@ export class AppliedMembership {
    * @throws NotCommitted, ChangeRefused
    */
   request(change: MembershipChange, options: MembershipChangeOptions = {}): Promise<void> {
-    const { origin, timers, timeoutMs, nowMs } = this.#options
+    const { pipeline, timers, proposalTimeoutMs, time } = this.#context
     this.#lastTicket += 1
-    const ticket = `${origin}-${this.#lastTicket}`
+    const ticket = `${pipeline.origin}-${this.#lastTicket}`
     return new Promise((resolve, reject) => {
       const settle = (error: Error | undefined): void => {
         cancel()
@@ -182,9 +167,9 @@ export class AppliedMembership {
         if (error === undefined) resolve()
         else reject(error)
       }
-      const cancel = timers.after(timeoutMs, () => settle(notCommitted('timeout')))
+      const cancel = timers.after(proposalTimeoutMs, () => settle(notCommitted('timeout')))
       this.#waiting.set(ticket, settle)
-      this.#propose({ ticket, change, timeMs: nowMs() }, options)
+      this.#propose({ ticket, change, timeMs: time.nowMs() }, options)
     })
   }
 
@@ -197,10 +182,10 @@ export class AppliedMembership {
    * Validates and proposes a membership change repeatedly, because the leader may be dead, or busy with another change.
    */
   #propose(request: ChangeRequest, options: MembershipChangeOptions): void {
-    const { link, timers, policy, appliedIndex } = this.#options
+    const { link, timers, membershipPolicy, appliedIndex } = this.#context
     const { ticket, change } = request
     const state = { ...this.view, voters: this.#configuration.voters, silent: this.#silent }
-    const refusal = checkMembershipChange(change, state, { ...policy, ...options })
+    const refusal = checkMembershipChange(change, state, { ...membershipPolicy, ...options })
     if (refusal !== undefined) {
       this.#waiting.get(ticket)?.(refusal)
       return

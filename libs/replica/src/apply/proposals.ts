@@ -2,36 +2,18 @@
  * Encodes commands into the ring to the consensus thread, in order, and routes each result to its caller. Commands
  * queue here while the ring is full, and are withdrawn when they time out or their caller has gone.
  */
-import { assert, describeError, type Logger } from '@cluster/prelude'
+import { assert, describeError } from '@cluster/prelude'
 import { entryHeaderBytes, writeEntryHeader } from '../entry.ts'
 import type { ProposalCancellation, ProposalFailure, Settled } from '../replica.ts'
 import type { ZeroCopyCommandCodec } from '../state-machine.ts'
-import type { Pipeline } from '../threads/pipeline.ts'
 import { ringRecordKind } from '../threads/records.ts'
 import { cancelledProposalFlagsMax } from '../threads/withdrawn-proposals.ts'
-import type { Timers } from '../timers.ts'
+import type { ApplyContext } from './context.ts'
 import { EventLoopStallDetector } from './stall-detector.ts'
 import { type ProposalWaiter, ProposalWaiters } from './waiters.ts'
 
-/** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
-export type PendingProposalLimits = {
-  /** The maximum number of pending proposals: a power of two, at most 65,536. */
-  readonly waitingWritesMax: number
-  readonly waitingBytesMax: number
-}
-
-export type ProposalQueueOptions<Command> = {
-  readonly limits: PendingProposalLimits
-  readonly pipeline: Pick<Pipeline, 'proposals' | 'sender' | 'origin' | 'withdrawBefore' | 'withdrawn'>
+export type ProposalQueueOptions<Command> = ApplyContext & {
   readonly codec: ZeroCopyCommandCodec<Command>
-  readonly timers: Timers
-  readonly log: Logger
-  /** The cluster time: the clock that all members share, in ms since 1970. */
-  readonly nowMs: () => number
-  /** The size limit of an entry's data. It must be smaller than a log segment. */
-  readonly entryBytesMax: number
-  /** How long a proposal waits for its commit before it fails. */
-  readonly timeoutMs: number
   /** Called repeatedly while a proposal has waited for more than `slowProposalSeconds`. */
   readonly onSlow: () => void
   /** Called for each proposal that is refused before it reaches the log. */
@@ -56,12 +38,11 @@ export class ProposalQueue<Command, Outcome> {
   #cancelSweep: (() => void) | undefined
 
   constructor(options: ProposalQueueOptions<Command>) {
-    assert(options.limits.waitingWritesMax <= cancelledProposalFlagsMax, 'each pending proposal has its own flag')
+    const { waitingWritesMax, waitingBytesMax } = options.waitingLimits
+    assert(waitingWritesMax <= cancelledProposalFlagsMax, 'each pending proposal has its own flag')
     this.#options = options
-    this.#waiters = new ProposalWaiters(options.limits.waitingWritesMax, options.limits.waitingBytesMax, (error) =>
-      options.log.error('a caller failed on the result of its write', {
-        reason: describeError(error).join('; '),
-      }),
+    this.#waiters = new ProposalWaiters(waitingWritesMax, waitingBytesMax, (error) =>
+      options.log.error('a caller failed on the result of its write', { reason: describeError(error).join('; ') }),
     )
   }
 
@@ -78,9 +59,9 @@ export class ProposalQueue<Command, Outcome> {
       return
     }
     const number = this.#waiters.nextNumber
-    const { codec, nowMs, pipeline } = this.#options
+    const { codec, time, pipeline } = this.#options
     const polled = isSignal ? undefined : caller
-    const waiter = { command, timeMs: nowMs(), valueBytes: codec.heldBytesOf(command), caller: polled, settle }
+    const waiter = { command, timeMs: time.nowMs(), valueBytes: codec.heldBytesOf(command), caller: polled, settle }
     this.#waiters.add(waiter)
     pipeline.withdrawn.clear(number)
     if (isSignal) this.#withdrawOnAbort(number, waiter, caller)
@@ -129,7 +110,7 @@ export class ProposalQueue<Command, Outcome> {
 
   /** Drives the detection of event loop stalls. Call it once a second. */
   tick(): void {
-    this.#stalls.tick(this.#options.nowMs())
+    this.#stalls.tick(this.#options.time.nowMs())
   }
 
   /** Passes the result to a proposal's callback, unless that has been called already. */
@@ -236,19 +217,19 @@ export class ProposalQueue<Command, Outcome> {
   }
 
   #sweepLater(): void {
-    const { pipeline, timers, nowMs, timeoutMs, onSlow } = this.#options
+    const { pipeline, timers, time, proposalTimeoutMs, onSlow } = this.#options
     this.#cancelSweep = timers.after(sweepMs, () => {
       this.#cancelSweep = undefined
-      const cutoffMs = nowMs() - timeoutMs
+      const cutoffMs = time.nowMs() - proposalTimeoutMs
       // Cancel first, then notify: once a caller knows of the timeout, its proposal must not be sent to the leader.
       pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
       this.#waiters.expire(cutoffMs)
       // Very recent proposals are not cancelled, or clients that half-close their socket would fail in a healthy
       // cluster.
-      this.#withdrawGone(nowMs() - sweepMs)
+      this.#withdrawGone(time.nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return
-      if (nowMs() - oldestTimeMs > slowProposalSeconds * 1000) onSlow()
+      if (time.nowMs() - oldestTimeMs > slowProposalSeconds * 1000) onSlow()
       this.#sweepLater()
     })
   }

@@ -4,13 +4,11 @@ import type { MembershipStore } from '../member-changes.ts'
 import type { MembershipPolicy } from '../membership-rules.ts'
 import type { ReplicaPort } from '../replica.ts'
 import type { StateMachine, ZeroCopyCommandCodec } from '../state-machine.ts'
-import type { OpenedLogState } from '../threads/messages.ts'
+import type { LogPosition, OpenedLogState } from '../threads/messages.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
 import type { ForceNewClusterOptions } from './force-new-cluster.ts'
 import type { ExpectedIdentity } from './identity.ts'
-import type { PendingProposalLimits } from './proposals.ts'
-import type { SnapshotFiles, SnapshotLimits } from './snapshotter.ts'
 
 /**
  * Lets an application correct a wrong cluster time. The cluster time itself never jumps, so deadlines and entries stay
@@ -21,6 +19,47 @@ export type ClockOffsetCorrection = {
   readonly offsetMs: () => number
   /** The hint that tells the operator how to reset a wrong cluster clock. */
   readonly hint: string
+}
+
+/** Limits for pending proposals. Beyond either one, a new proposal fails with `too-many`. */
+type PendingProposalLimits = {
+  /** The maximum number of pending proposals: a power of two, at most 65,536. */
+  readonly waitingWritesMax: number
+  readonly waitingBytesMax: number
+}
+
+/** The storage for snapshots. `openSnapshots` of `@cluster/wal` implements it. */
+export type SnapshotFiles = {
+  readonly create: (at: LogPosition) => Promise<{
+    readonly write: (part: Uint8Array) => Promise<void>
+    readonly commit: () => Promise<void>
+    readonly abort: () => Promise<void>
+  }>
+  readonly read: (at: LogPosition, options: { readonly verify: 'along' }) => AsyncIterable<Uint8Array>
+}
+
+export type SnapshotLimits = {
+  /** A snapshot is due after this many entries. Default 10,000. */
+  readonly entryCount: number
+  /** A snapshot is due after this many bytes of log, even during the pause. Default 256 MiB. */
+  readonly logBytes: number
+  /** The minimum pause between snapshots. Default 10 s, or 0 if `entryCount` is below its default. */
+  readonly restMs: number
+  /** Entries before the snapshot that the log keeps for members that lag, default 5,000. */
+  readonly entriesKept: number
+}
+
+/**
+ * Fills in the default limits. A small `entryCount` disables the pause between snapshots, which would otherwise
+ * override it.
+ */
+export function applySnapshotLimitDefaults({
+  entryCount = 10_000,
+  logBytes = 256 * 1024 * 1024,
+  restMs = entryCount < 10_000 ? 0 : 10_000,
+  entriesKept = 5000,
+}: Partial<SnapshotLimits>): SnapshotLimits {
+  return { entryCount, logBytes, restMs, entriesKept }
 }
 
 type StartOptions = ExpectedIdentity & ForceNewClusterOptions

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest'
 import { encodeSnapshotMetadata } from '../entry.ts'
 import { singleMemberConfiguration } from '../founding.ts'
 import type { SnapshotPart } from '../transport/peers.ts'
+import type { SnapshotFiles } from './replica-options.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
-import type { SnapshotFiles } from './snapshotter.ts'
 
 /** Its snapshot has entry 5, and breaks off behind three parts. It cannot make a newer one. */
 function sender() {

@@ -8,7 +8,7 @@ import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../entry.ts'
 import { singleMemberConfiguration } from '../founding.ts'
 import type { LogPosition, StoredSnapshot } from '../threads/messages.ts'
 import type { SnapshotPart, SnapshotRequest } from '../transport/peers.ts'
-import type { SnapshotFiles } from './snapshotter.ts'
+import type { SnapshotFiles } from './replica-options.ts'
 
 export type SnapshotExchangeOptions = {
   readonly snapshots: SnapshotFiles

@@ -1,37 +1,25 @@
 /** The apply thread's work with snapshots: restores them, writes them periodically, and exchanges them with other members. */
 import { assert } from '@cluster/prelude'
-import type { SnapshotMetadata } from '../entry.ts'
-import type { StateMachine } from '../state-machine.ts'
+import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { LogPosition } from '../threads/messages.ts'
-import type { ConsensusThreadSender } from './consensus-link.ts'
-import { readSnapshot } from './read-snapshot.ts'
+import type { ApplyContext } from './context.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import { createSnapshotter, type Snapshotter, type SnapshotterOptions } from './snapshotter.ts'
-
-export type SnapshotManagerOptions = Omit<SnapshotterOptions, 'machine' | 'release'> & {
-  readonly machine: Pick<StateMachine<never, unknown>, 'snapshot' | 'restore'>
-  readonly link: Pick<ConsensusThreadSender, 'send' | 'trySend'>
-  readonly appliedIndex: () => number
-  /** A snapshot for another member must contain at least this entry. */
-  readonly minimumIndex: () => number
-  /** Whether the replica has failed or is closed. */
-  readonly hasEnded: () => boolean
-}
 
 const pollMs = 10
 
 export class SnapshotManager {
   readonly exchange: SnapshotExchange
-  readonly #options: SnapshotManagerOptions
+  readonly #options: SnapshotterOptions
   #snapshotter: Snapshotter | undefined
 
-  constructor(options: SnapshotManagerOptions) {
-    const { snapshots, log, link, minimumIndex } = options
+  constructor(options: SnapshotterOptions) {
+    const { snapshots, log, link, membership } = options
     this.#options = options
     this.exchange = new SnapshotExchange({
       snapshots,
       log,
-      snapshotWith: (index) => this.#snapshotWith(Math.max(index, minimumIndex())),
+      snapshotWith: (index) => this.#snapshotWith(Math.max(index, membership.lastAdditionIndex)),
       sendPart: (part) => link.send({ ...part, type: 'snapshot-part' }),
       askFor: ({ number }) => link.send({ type: 'snapshot-request', number }),
       stored: (snapshot) => link.send({ type: 'snapshot-stored', snapshot }),
@@ -50,10 +38,7 @@ export class SnapshotManager {
 
   /** Starts periodic snapshots. `newest` has index 0 if there is no snapshot yet. */
   resumeAfter(newest: LogPosition): void {
-    this.#snapshotter = createSnapshotter(newest, {
-      ...this.#options,
-      release: (snapshot, keepAfterIndex) => this.#options.link.trySend({ type: 'release', snapshot, keepAfterIndex }),
-    })
+    this.#snapshotter = createSnapshotter(newest, this.#options)
   }
 
   /** Starts a snapshot if one is due. Call it only between entries. */
@@ -86,4 +71,25 @@ export class SnapshotManager {
     if (snapshotter.newest.index < index) throw new Error(`no snapshot with entry ${index} could be written`)
     return snapshotter.newest
   }
+}
+
+/**
+ * Restores the state machine from a snapshot file, one part per turn of the event loop. Returns the snapshot's metadata.
+ *
+ * @throws ReplicaError `replica/unknown-snapshot`, and errors from the disk or from `restore`
+ */
+async function readSnapshot(at: LogPosition, { snapshots, machine, timers }: ApplyContext) {
+  let head: SnapshotMetadata | undefined
+  async function* partsBehindHead(): AsyncIterable<Uint8Array> {
+    for await (const part of snapshots.read(at, { verify: 'along' })) {
+      if (head === undefined) {
+        head = decodeSnapshotMetadata(part)
+        continue
+      }
+      yield part
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+    }
+  }
+  await machine.restore(partsBehindHead())
+  return head
 }

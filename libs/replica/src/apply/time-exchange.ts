@@ -1,31 +1,7 @@
-/**
- * Synchronizes a member with the cluster time. The member asks the leader and measures the round trip, which bounds the
- * age of the answer. At a cold start, when no member knows the time, the leader takes it from the wall clocks of a
- * majority. See docs/decisions/013-replication.md.
- */
-import type { Clock } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
-import type { ClusterTime } from '../cluster-time.ts'
 import { majorityClock } from '../majority-clock.ts'
-import type { Timers } from '../timers.ts'
 import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
-
-export type ClusterClockSyncOptions = {
-  readonly time: ClusterTime
-  /** Identifies this process, so that answers to an earlier run are ignored. */
-  readonly origin: number
-  readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
-  /** The clock correction that the last reset stored; 0 if there is none. */
-  readonly clockOffsetMs: () => number
-  readonly timers: Timers
-  readonly isLeader: () => boolean
-  readonly self: () => MemberId
-  readonly voters: () => readonly MemberId[]
-  /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
-  readonly send: (request: ClockRequest) => void
-  /** Called repeatedly while a starting member has waited long for its clock to be synchronized. */
-  readonly onWaiting: () => void
-}
+import type { ApplyContext } from './context.ts'
 
 const askEveryMs = 100
 /** A starting leader asks its peers for the cluster time this often before it may derive it from their wall clocks. */
@@ -37,7 +13,8 @@ const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
 export class ClusterClockSync {
-  readonly #options: ClusterClockSyncOptions
+  readonly #context: ApplyContext
+  readonly #onWaiting: () => void
   #start: { readonly answerMsMax: number; readonly onKnown: () => void } | undefined
   #isKnown = false
   #asks = 0
@@ -45,13 +22,15 @@ export class ClusterClockSync {
   readonly #wallClocks = new Map<MemberId, number>()
   #cancel: (() => void) | undefined
 
-  constructor(options: ClusterClockSyncOptions) {
-    this.#options = options
+  /** @param onWaiting called repeatedly while a starting member has waited long for its clock to be synchronized */
+  constructor(context: ApplyContext, onWaiting: () => void) {
+    this.#context = context
+    this.#onWaiting = onWaiting
   }
 
   /** The cluster time if it is known, and otherwise the latest time in the log. */
   get provedMs(): number {
-    const { time } = this.#options
+    const { time } = this.#context
     return this.#isKnown ? time.nowMs() : time.loggedMs
   }
 
@@ -65,20 +44,20 @@ export class ClusterClockSync {
   }
 
   readonly #askAgain = (): void => {
-    const { isLeader, timers, onWaiting } = this.#options
+    const { isLeader, timers } = this.#context
     if (isLeader() && this.#asks >= asksOfLeader && this.adoptWallClocks()) return
     this.#asks += 1
-    if (this.#asks > asksUntilProblem) onWaiting()
+    if (this.#asks > asksUntilProblem) this.#onWaiting()
     this.ask()
     this.#cancel = timers.after(askEveryMs, this.#askAgain)
   }
 
   /** Takes the cluster time from the wall clocks of a majority. Returns false if more answers are needed. */
   adoptWallClocks(): boolean {
-    const { time, clock, clockOffsetMs, self, voters } = this.#options
+    const { time, clock, clockOffsetMs, identity, voters } = this.#context
     const monotonicMs = clock.monotonicMs()
     const readingsMs = voters().flatMap((voter) =>
-      voter === self() ? clock.nowMs() - monotonicMs : (this.#wallClocks.get(voter) ?? []),
+      voter === identity().memberId ? clock.nowMs() - monotonicMs : (this.#wallClocks.get(voter) ?? []),
     )
     const majority = majorityClock(readingsMs, voters().length)
     if (majority === undefined || (!majority.isConclusive && this.#asks < asksForMissingClocks)) return false
@@ -100,19 +79,21 @@ export class ClusterClockSync {
     this.#wallClocks.clear()
   }
 
+  /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
   ask(): void {
-    const { origin, clock, send } = this.#options
-    if (!this.#isSource) send({ origin, askedMs: clock.monotonicMs() })
+    const { pipeline, clock, link } = this.#context
+    if (this.#isSource) return
+    link.trySend({ type: 'clock-request', request: { origin: pipeline.origin, askedMs: clock.monotonicMs() } })
   }
 
   answer({ origin, askedMs }: ClockRequest): ClockResponse {
-    const { time, clock } = this.#options
+    const { time, clock } = this.#context
     return this.#isKnown ? { origin, askedMs, timeMs: time.nowMs() } : { origin, askedMs, wallMs: clock.nowMs() }
   }
 
   hear(member: MemberId, { origin, askedMs, timeMs, wallMs }: ClockResponse): void {
-    const { time, clock } = this.#options
-    if (origin !== this.#options.origin || this.#isSource) return
+    const { time, clock } = this.#context
+    if (origin !== this.#context.pipeline.origin || this.#isSource) return
     if (timeMs === undefined) {
       // Older releases send no wall clock reading. Network delay makes a reading too low, so the highest one is kept.
       const readingMs = (wallMs ?? clock.nowMs()) - clock.monotonicMs()
@@ -126,7 +107,7 @@ export class ClusterClockSync {
   }
 
   get #isSource(): boolean {
-    return this.#isKnown && this.#options.isLeader()
+    return this.#isKnown && this.#context.isLeader()
   }
 
   /** Stops requesting the cluster time from other members. */

@@ -24,20 +24,15 @@ import type { PeerTransport } from '../transport/peers.ts'
 import { LogWriter } from './log-writer.ts'
 import { RaftDriver } from './raft-driver.ts'
 import { recentEntriesMax } from './recent-entries.ts'
-import { Recovery } from './recovery.ts'
+import { Recovery, type RecoveryOptions } from './recovery.ts'
 import { defaultTiming, type ElectionTiming } from './timing.ts'
 
-export type ConsensusStageOptions = {
+export type ConsensusStageOptions = Pick<RecoveryOptions, 'founding'> & {
   readonly memory: PipelineMemory
   /** Identifies the proposals of this process. It must differ from that of every earlier run of the member. */
   readonly origin: number
   readonly wakes: { readonly apply: ThreadWaker; readonly log: ThreadWaker }
   readonly peers: PeerTransport
-  /**
-   * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
-   * cluster.
-   */
-  readonly founding: Uint8Array | null
   /** Randomizes the election timeout. */
   readonly random: Random
   readonly monotonicMs: () => number
@@ -81,14 +76,9 @@ export function createConsensusStage(
     const electionTicks = Math.ceil(timing.electionMs / timing.heartbeatMs)
     const raft = createRaft({ id: recovered.self, random, electionTicks, ...start })
     const applied = start.snapshot ?? { index: 0, term: 0 }
-    const links = {
-      fromApply,
-      toApply,
-      log,
-      peers,
-      withdrawn: new CancelledProposalFlags(memory.withdrawn),
-      failedBefore: () => Atomics.load(control, sharedControlWordIndex.failedBefore),
-    }
+    const withdrawn = new CancelledProposalFlags(memory.withdrawn)
+    const failedBefore = (): number => Atomics.load(control, sharedControlWordIndex.failedBefore)
+    const links = { fromApply, toApply, log, peers, withdrawn, failedBefore }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true
   }

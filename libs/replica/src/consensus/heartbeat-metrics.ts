@@ -5,21 +5,13 @@ import type { MemberId } from '@cluster/raft'
  * One follower's heartbeat statistics since this member became leader. Times are round trips, and 0 before the first
  * answer.
  */
-export type FollowerMetrics = {
-  readonly answered: number
-  /** Heartbeats that the follower skipped, or did not answer within an election timeout. */
-  readonly missed: number
-  readonly latestMs: number
-  readonly averageMs: number
-  readonly deviationMs: number
-  readonly minimumMs: number
-  readonly maximumMs: number
-}
+export type FollowerMetrics = Readonly<typeof emptyFollowerMetrics>
 
 type Follower = { metrics: FollowerMetrics; waiting: { readonly round: number; readonly sentMs: number }[] }
 
-export const emptyFollowerMetrics: FollowerMetrics = {
+export const emptyFollowerMetrics = {
   answered: 0,
+  /** Heartbeats that the follower skipped, or did not answer within an election timeout. */
   missed: 0,
   latestMs: 0,
   averageMs: 0,
@@ -44,10 +36,8 @@ export class HeartbeatMetrics {
     const follower = this.#followers.get(member) ?? { metrics: emptyFollowerMetrics, waiting: [] }
     this.#followers.set(member, follower)
     follower.waiting.push({ round, sentMs: nowMs })
-    miss(
-      follower,
-      follower.waiting.findIndex(({ sentMs }) => nowMs - sentMs < this.#timeoutMs),
-    )
+    const expiredCount = follower.waiting.findIndex(({ sentMs }) => nowMs - sentMs < this.#timeoutMs)
+    miss(follower, expiredCount)
   }
 
   noteAnswer(member: MemberId, round: number, nowMs: number): void {

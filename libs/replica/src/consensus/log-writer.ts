@@ -14,11 +14,13 @@ export type PendingWrite = {
   readonly sendAfterSync: readonly Message[]
 }
 
+type LogOutbox = Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>
+
 /** The stored commit index is only a hint for the next start, so it is written once per this many entries. */
 const entriesPerCommitHint = 1000
 
 export class LogWriter {
-  readonly #outbox: Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>
+  readonly #outbox: LogOutbox
   readonly #durableCount: () => number
   /** Each write is durable when the log's count of durable records reaches its `recordCount`. */
   readonly #pending: { readonly write: PendingWrite; readonly recordCount: number }[] = []
@@ -28,10 +30,7 @@ export class LogWriter {
   #written = this.#latest
 
   /** @param durableCount the number of records that the log thread has flushed since the start, modulo 2^32 */
-  constructor(
-    outbox: Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>,
-    durableCount: () => number,
-  ) {
+  constructor(outbox: LogOutbox, durableCount: () => number) {
     this.#outbox = outbox
     this.#durableCount = durableCount
   }

@@ -19,7 +19,7 @@ import { CatchUpLogRetention } from './retained-entries.ts'
 import { SnapshotReceiver, SnapshotSender } from './snapshot-transfer.ts'
 import type { ElectionTiming } from './timing.ts'
 
-export type RaftDriverOptions = {
+export type RaftDriverOptions = Pick<ProposalForwarderOptions, 'origin' | 'failedBefore' | 'withdrawn'> & {
   readonly raft: Raft
   /** The last entry that was delivered during recovery, and the members as of that entry. */
   readonly applied: LogPosition
@@ -28,10 +28,6 @@ export type RaftDriverOptions = {
   readonly toApply: Outbox<ConsensusToApplyMessage>
   readonly log: LogWriter
   readonly peers: PeerTransport
-  readonly origin: number
-  /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
-  readonly failedBefore: () => number
-  readonly withdrawn: ProposalForwarderOptions['withdrawn']
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
@@ -66,7 +62,7 @@ export class RaftDriver {
   #shutdown: { readonly closeLogAtMs: number } | 'closed' | undefined
 
   constructor(options: RaftDriverOptions) {
-    const { raft, applied, toApply, log, peers, origin, failedBefore, timing, recentMax, monotonicMs } = options
+    const { raft, applied, toApply, log, peers, timing, monotonicMs } = options
     const context: ConsensusContext = {
       raft,
       send: (message) => peers.send(message),
@@ -76,24 +72,13 @@ export class RaftDriver {
     }
     const retained = this.#retained
     const membership = new Membership(raft, applied.index, (timeMs) => this.#forwarding.hasExpired(timeMs))
-    const forwarding = new ProposalForwarder(context, {
-      origin,
-      failedBefore,
-      withdrawn: options.withdrawn,
-      appliedTerm: applied.term,
-      isAlone: () => membership.isAlone,
-    })
+    const isAlone = (): boolean => membership.isAlone
+    const forwarding = new ProposalForwarder(context, { ...options, appliedTerm: applied.term, isAlone })
     this.#options = options
     this.#raft = raft
     this.#membership = membership
     this.#forwarding = forwarding
-    this.#commits = new CommittedEntryFeed(context, {
-      toApply,
-      forwarding,
-      retained,
-      appliedIndex: applied.index,
-      recentMax,
-    })
+    this.#commits = new CommittedEntryFeed(context, { ...options, forwarding, retained, appliedIndex: applied.index })
     this.#commitBatching = new CommitIndexBatcher(context.send, monotonicMs)
     this.#snapshotReceiver = new SnapshotReceiver(context)
     this.#snapshotSender = new SnapshotSender(context, retained)

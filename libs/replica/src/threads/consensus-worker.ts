@@ -1,23 +1,16 @@
 /** Runs Raft in a worker thread. The thread uses its event loop only if it listens for peers. */
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createConsensusStage } from '../consensus/consensus-part.ts'
-import type { ElectionTiming } from '../consensus/timing.ts'
+import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
 import { noopPeerTransport } from '../transport/peers.ts'
 import { openSocketTransport, type SocketTransportOptions } from '../transport/socket-peers.ts'
 import { createLogFlushWaiter } from './flush-wait.ts'
-import type { PipelineMemory } from './pipeline-memory.ts'
 import { runStageBlocking, runStageOnEventLoop } from './run-part.ts'
 import { createThreadWaker } from './wake.ts'
 
-export type ConsensusWorkerData = {
+export type ConsensusWorkerData = Pick<ConsensusStageOptions, 'memory' | 'origin' | 'founding' | 'timing'> & {
   readonly role: 'consensus'
-  readonly memory: PipelineMemory
-  readonly origin: number
-  /** The bootstrap entry (the initial members), used if the log is new. Null: this member joins an existing cluster. */
-  readonly founding: Uint8Array | null
   /** Where to listen for other members. Without it, the member cannot have any. */
-  readonly peerPort: PeerListenerOptions | undefined
-  readonly timing: ElectionTiming | undefined
+  readonly peerPort?: PeerListenerOptions | undefined
 }
 
 export type PeerListenerOptions = Pick<SocketTransportOptions, 'listen' | 'members' | 'configured' | 'directory'>
@@ -28,18 +21,13 @@ export type PeerListenerOptions = Pick<SocketTransportOptions, 'listen' | 'membe
  * @param say logs a line for the operator
  * @throws HttpError when the peer port cannot be listened on
  */
-export async function runConsensusWorker(
-  { memory, origin, founding, peerPort, timing }: ConsensusWorkerData,
-  say: (text: string) => void,
-): Promise<void> {
+export async function runConsensusWorker(data: ConsensusWorkerData, say: (text: string) => void): Promise<void> {
+  const { memory, peerPort } = data
   const peers = peerPort === undefined ? undefined : await openSocketTransport({ ...peerPort, say })
   const part = createConsensusStage({
-    memory,
-    origin,
+    ...data,
     wakes: { apply: createThreadWaker(memory.applyWord), log: createThreadWaker(memory.logWord) },
     peers: peers ?? noopPeerTransport,
-    founding,
-    timing,
     random: systemRandom,
     monotonicMs: systemClock.monotonicMs,
   })

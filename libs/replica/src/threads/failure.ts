@@ -5,20 +5,14 @@
 import { isClusterError } from '@cluster/prelude'
 
 /** The message that a worker posts when it fails. */
-export type WorkerFailure = {
-  readonly type: 'failed'
-  readonly code: string | undefined
-  readonly message: string
-  readonly hint: string | undefined
-  readonly cause: string | undefined
-}
+export type WorkerFailure = ReturnType<typeof describeFailure>
 
 /** An error in a form that can be posted. */
-export function describeFailure(error: unknown): WorkerFailure {
+export function describeFailure(error: unknown) {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : undefined
   if (isClusterError(error)) {
-    return { type: 'failed', code: error.code, message: error.message, hint: error.hint, cause }
+    return { type: 'failed', code: error.code, message: error.message, hint: error.hint, cause } as const
   }
   const message = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  return { type: 'failed', code: undefined, message, hint: undefined, cause }
+  return { type: 'failed', code: undefined, message, hint: undefined, cause } as const
 }

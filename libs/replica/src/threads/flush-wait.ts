@@ -13,25 +13,19 @@ export type PendingWrites = {
   readonly isOldestDurable: () => boolean
 }
 
-export type LogFlushWaiter = {
-  /** Whether a flush is in progress that is likely to end within the timeout. */
-  readonly isWorthwhile: () => boolean
-  /** Blocks until that flush has ended, or for the timeout. */
-  readonly block: () => void
-}
+export type LogFlushWaiter = ReturnType<typeof createLogFlushWaiter>
 
 const timeoutMs = 3
 
-export function createLogFlushWaiter(
-  memory: PipelineMemory,
-  { oldest, isOldestDurable }: PendingWrites,
-): LogFlushWaiter {
+export function createLogFlushWaiter(memory: PipelineMemory, { oldest, isOldestDurable }: PendingWrites) {
   const word = new Int32Array(memory.flushWord)
   const latestFlushSeconds = createLastFlushTimeReader(memory)
   /** The write whose flush was last waited for; the thread blocks only once for each write. */
   let awaited: number | undefined
   return {
+    /** Whether a flush is in progress that is likely to end within the timeout. */
     isWorthwhile: () => oldest() !== undefined && oldest() !== awaited && latestFlushSeconds() * 1000 < timeoutMs,
+    /** Blocks until that flush has ended, or for the timeout. */
     block: () => {
       awaited = oldest()
       sleepUntilWoken(word, isOldestDurable, timeoutMs)

@@ -6,33 +6,27 @@ import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import type { Log, RecoveredLogState } from '@cluster/wal'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
-import type { ElectionTiming } from '../consensus/timing.ts'
+import { processTimers } from '../timers.ts'
 import { noopPeerTransport, type PeerTransport } from '../transport/peers.ts'
 import { createLogWriterStage } from './log-part.ts'
-import type { ConsensusToApplyMessage } from './messages.ts'
 import type { PipelineStage } from './part.ts'
-import type { Pipeline } from './pipeline.ts'
+import { connectPipeline, type Pipeline } from './pipeline.ts'
 import {
-  createFlushSampleReader,
   createPipelineMemory,
   defaultRingBufferSizes,
   type RingBufferSizes,
   sharedControlWordIndex,
 } from './pipeline-memory.ts'
-import { MessageReceiver, MessageSender } from './records.ts'
-import { RingReader, RingWriter } from './ring.ts'
 import type { ThreadWaker } from './wake.ts'
-import { CancelledProposalFlags } from './withdrawn-proposals.ts'
 
 /** Runs a callback in a later turn, and returns a function that cancels it. */
 export type ScheduleCallback = (callback: () => void, afterMs: number) => () => void
 
-export type SingleThreadPipelineOptions = {
+type PassedOn = Pick<ConsensusStageOptions, 'origin' | 'monotonicMs' | 'timing' | 'recentMax' | 'createRaft'>
+
+export type SingleThreadPipelineOptions = PassedOn & {
   /** An open log and its recovered contents. The pipeline closes the log. */
   readonly opened: { readonly log: Log; readonly recovered: RecoveredLogState }
-  /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
-  readonly origin: number
-  readonly monotonicMs: () => number
   /** The transport to the other members. Default: none. */
   readonly peers?: PeerTransport | undefined
   /**
@@ -40,10 +34,6 @@ export type SingleThreadPipelineOptions = {
    * cluster.
    */
   readonly founding?: Uint8Array | null | undefined
-  readonly timing?: ElectionTiming | undefined
-  /** How many applied entries stay in memory for lagging followers, at least. */
-  readonly recentMax?: number | undefined
-  readonly createRaft?: ConsensusStageOptions['createRaft']
   /** For election timeouts; default: `systemRandom`. */
   readonly random?: Random | undefined
   /** Default: `setImmediate`, and timers that keep no process alive. */
@@ -54,20 +44,14 @@ export type SingleThreadPipelineOptions = {
 }
 
 /** Starts the consensus and log-writing stages in this thread, over an open log. */
-export function createSingleThreadPipeline({
-  opened,
-  origin,
-  monotonicMs,
-  peers = noopPeerTransport,
-  founding = new Uint8Array(0),
-  random = systemRandom,
-  timing,
-  recentMax,
-  createRaft,
-  schedule = scheduleTurn,
-  sizes = defaultRingBufferSizes,
-  atDisk = (log) => log,
-}: SingleThreadPipelineOptions): Pipeline {
+export function createSingleThreadPipeline(options: SingleThreadPipelineOptions): Pipeline {
+  const { opened, origin, monotonicMs, schedule = scheduleTurn, sizes = defaultRingBufferSizes } = options
+  const {
+    peers = noopPeerTransport,
+    founding = new Uint8Array(0),
+    random = systemRandom,
+    atDisk = (log) => log,
+  } = options
   const memory = createPipelineMemory(sizes, 'local')
   const control = new Int32Array(memory.control)
   let cancelTurn: (() => void) | undefined
@@ -91,18 +75,7 @@ export function createSingleThreadPipeline({
   }
   const wake: ThreadWaker = { signal: soon }
   const wakes = { apply: applyWake, consensus: wake, log: wake }
-  const consensus = createConsensusStage({
-    memory,
-    origin,
-    wakes,
-    peers,
-    founding,
-    random,
-    monotonicMs,
-    timing,
-    recentMax,
-    createRaft,
-  })
+  const consensus = createConsensusStage({ ...options, memory, wakes, peers, founding, random })
   peers.onMessage(soon)
   const log = atDisk(createLogWriterStage({ memory, wakes, monotonicMs, ...opened }))
 
@@ -128,22 +101,11 @@ export function createSingleThreadPipeline({
   }
   soon()
 
-  const proposals = new RingWriter(memory.proposals, wake)
-  const committed = new MessageReceiver<ConsensusToApplyMessage>(new RingReader(memory.committed, wake))
-  return {
+  return connectPipeline(memory, wake, {
     origin,
-    proposals,
-    sender: new MessageSender(proposals),
-    committed,
-    get hasRoom() {
-      return Atomics.load(control, sharedControlWordIndex.hasRoom) === 1
-    },
-    withdrawBefore: (number) => void Atomics.store(control, sharedControlWordIndex.failedBefore, number),
-    withdrawn: new CancelledProposalFlags(memory.withdrawn),
-    takeFlushes: createFlushSampleReader(memory),
     expectEnd: () => undefined,
-    whenWork: (callback) => {
-      if (committed.reader.hasNext() || proposals.hasRoomAgain()) schedule(callback, 0)
+    waitForWork: (hasWork, callback) => {
+      if (hasWork()) schedule(callback, 0)
       else waiting = callback
     },
     onFatal: (callback) => {
@@ -156,15 +118,11 @@ export function createSingleThreadPipeline({
       Atomics.store(control, sharedControlWordIndex.stop, 1)
       for (let turns = 0; turns < 3 && !log.isOver; turns++) log.step()
     },
-  }
+  })
 }
 
 const scheduleTurn: ScheduleCallback = (callback, afterMs) => {
-  if (afterMs === 0) {
-    const immediate = setImmediate(callback)
-    return () => clearImmediate(immediate)
-  }
-  const timer = setTimeout(callback, afterMs)
-  timer.unref()
-  return () => clearTimeout(timer)
+  if (afterMs !== 0) return processTimers.after(afterMs, callback)
+  const immediate = setImmediate(callback)
+  return () => clearImmediate(immediate)
 }

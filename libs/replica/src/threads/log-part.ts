@@ -36,13 +36,8 @@ const noSpaceRetryMs = 100
  * @throws (from `step`) WalError `wal/broken`. The thread must then end, and only the records that it has reported are
  *   durable.
  */
-export function createLogWriterStage({
-  memory,
-  wakes,
-  log,
-  recovered,
-  monotonicMs,
-}: LogWriterStageOptions): PipelineStage {
+export function createLogWriterStage(options: LogWriterStageOptions): PipelineStage {
+  const { memory, wakes, log, recovered, monotonicMs } = options
   const appends = new MessageReceiver<ConsensusToLogMessage>(new RingReader(memory.appends, wakes.consensus))
   const recoveredRing = new RingWriter(memory.recovered, wakes.consensus)
   const toConsensus = new MessageSender<LogToConsensusMessage>(recoveredRing)

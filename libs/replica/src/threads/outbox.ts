@@ -102,14 +102,6 @@ export class Outbox<Message extends ControlMessage = never> {
 }
 
 function sizeOf(outgoing: Outgoing): number {
-  switch (outgoing.what) {
-    case 'entry':
-      return outgoingBytes + outgoing.entry.data.length
-    case 'message':
-      return outgoingBytes + outgoing.message.length
-    case 'run':
-      return outgoingBytes
-    default:
-      return outgoing satisfies never
-  }
+  if (outgoing.what === 'run') return outgoingBytes
+  return outgoingBytes + (outgoing.what === 'entry' ? outgoing.entry.data : outgoing.message).length
 }

@@ -1,45 +1,22 @@
 /** The memory that the apply, consensus and log threads share: four ring buffers, futex words, and a few metrics. */
-import { createRingMemory, type RingMemory } from './ring.ts'
+import { createRingMemory } from './ring.ts'
 import { createFutexWord } from './wake.ts'
 import { cancelledProposalFlagsMax } from './withdrawn-proposals.ts'
 
-/** The ring sizes, each a power of two. Proposals that do not fit wait in the apply thread. */
-export type RingBufferSizes = {
+export const defaultRingBufferSizes = {
   /** For proposals on their way to the consensus thread. */
-  readonly proposalsBytes: number
-  /** For entries on their way to the log thread. */
-  readonly appendsBytes: number
-  /** For committed entries on their way to the apply thread, and for the replay of the log at start. */
-  readonly committedBytes: number
-}
-
-export const defaultRingBufferSizes: RingBufferSizes = {
   proposalsBytes: 8 * 1024 * 1024,
+  /** For entries on their way to the log thread. */
   appendsBytes: 8 * 1024 * 1024,
+  /** For committed entries on their way to the apply thread, and for the replay of the log at start. */
   committedBytes: 1024 * 1024,
 }
 
+/** The ring sizes, each a power of two. Proposals that do not fit wait in the apply thread. */
+export type RingBufferSizes = Readonly<typeof defaultRingBufferSizes>
+
 /** The buffers through which the threads communicate. If they are shared memory, they can be posted to a worker. */
-export type PipelineMemory = {
-  /** The ring buffer from the apply thread to the consensus thread. */
-  readonly proposals: RingMemory
-  /** The ring buffer from the consensus thread to the log thread. */
-  readonly appends: RingMemory
-  /** The ring buffer from the log thread to the consensus thread. */
-  readonly recovered: RingMemory
-  /** The ring buffer from the consensus thread to the apply thread. */
-  readonly committed: RingMemory
-  readonly applyWord: SharedArrayBuffer
-  readonly consensusWord: SharedArrayBuffer
-  /** The futex word on which the consensus thread sleeps while it waits only for a disk flush. See flush-wait.ts. */
-  readonly flushWord: SharedArrayBuffer
-  readonly logWord: SharedArrayBuffer
-  /** Shared counters and flags, indexed by `sharedControlWordIndex`. */
-  readonly control: SharedArrayBuffer
-  readonly flushes: SharedArrayBuffer
-  /** One flag per pending proposal, set when its caller has cancelled it. */
-  readonly withdrawn: SharedArrayBuffer
-}
+export type PipelineMemory = Readonly<ReturnType<typeof createPipelineMemory>>
 
 /** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
 export const sharedControlWordIndex = {
@@ -59,18 +36,25 @@ export const sharedControlWordIndex = {
 export const flushSamplesMax = 4096
 
 /** Allocates the memory. All zeros is the valid initial state. */
-export function createPipelineMemory(sizes: RingBufferSizes, kind: 'shared' | 'local'): PipelineMemory {
+export function createPipelineMemory(sizes: RingBufferSizes, kind: 'shared' | 'local') {
   return {
+    /** The ring buffer from the apply thread to the consensus thread. */
     proposals: createRingMemory(sizes.proposalsBytes, kind),
+    /** The ring buffer from the consensus thread to the log thread. */
     appends: createRingMemory(sizes.appendsBytes, kind),
+    /** The ring buffer from the log thread to the consensus thread. */
     recovered: createRingMemory(sizes.committedBytes, kind),
+    /** The ring buffer from the consensus thread to the apply thread. */
     committed: createRingMemory(sizes.committedBytes, kind),
     applyWord: createFutexWord(),
     consensusWord: createFutexWord(),
+    /** The futex word on which the consensus thread sleeps while it waits only for a disk flush. See flush-wait.ts. */
     flushWord: createFutexWord(),
     logWord: createFutexWord(),
+    /** Shared counters and flags, indexed by `sharedControlWordIndex`. */
     control: new SharedArrayBuffer(512),
     flushes: new SharedArrayBuffer(flushSamplesMax * 8),
+    /** One flag per pending proposal, set when its caller has cancelled it. */
     withdrawn: new SharedArrayBuffer(cancelledProposalFlagsMax),
   }
 }
@@ -95,14 +79,11 @@ export function createLastFlushTimeReader({ flushes, control }: PipelineMemory):
 }
 
 /** Returns a function that reports each flush since its last call, at most the last `flushSamplesMax`. */
-export function createFlushSampleReader({
-  flushes,
-  control,
-}: PipelineMemory): (each: (flush: LogFlushSample) => void) => void {
+export function createFlushSampleReader({ flushes, control }: PipelineMemory) {
   const values = new Float32Array(flushes)
   const words = new Int32Array(control)
   let taken = 0
-  return (each) => {
+  return (each: (flush: LogFlushSample) => void): void => {
     const count = Atomics.load(words, sharedControlWordIndex.flushCount)
     const waiting = Math.min((count - taken) >>> 0, flushSamplesMax)
     for (let left = waiting; left > 0; left--) {

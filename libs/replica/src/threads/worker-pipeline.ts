@@ -1,52 +1,31 @@
 /** Runs Raft and the write-ahead log in one worker thread each. The state machine stays in this thread. */
 import { Worker } from 'node:worker_threads'
 import { ClusterError } from '@cluster/prelude'
-import type { ElectionTiming } from '../consensus/timing.ts'
 import { ReplicaError } from '../errors.ts'
-import type { ConsensusWorkerData, PeerListenerOptions } from './consensus-worker.ts'
+import type { ConsensusWorkerData } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
 import type { LogLocation, LogWorkerData } from './log-worker.ts'
-import type { ConsensusToApplyMessage } from './messages.ts'
-import type { Pipeline } from './pipeline.ts'
+import { connectPipeline, type Pipeline } from './pipeline.ts'
 import {
-  createFlushSampleReader,
   createPipelineMemory,
   defaultRingBufferSizes,
   type RingBufferSizes,
   sharedControlWordIndex,
 } from './pipeline-memory.ts'
-import { MessageReceiver, MessageSender } from './records.ts'
-import { RingReader, RingWriter } from './ring.ts'
 import { createThreadWaker, waitForWakeAsync } from './wake.ts'
-import { CancelledProposalFlags } from './withdrawn-proposals.ts'
 
-export type WorkerPipelineOptions = {
+export type WorkerPipelineOptions = Omit<ConsensusWorkerData, 'role' | 'memory'> & {
   /** The built file of `src/worker.ts`. */
   readonly workerFile: string | URL
   readonly log: LogLocation
-  /** Identifies this process's proposals: an unsigned 32-bit number that differs at each start. */
-  readonly origin: number
   readonly sizes?: RingBufferSizes | undefined
-  /** The bootstrap entry (the initial members), used if the log is new. Null: this member joins an existing cluster. */
-  readonly founding: Uint8Array | null
-  /** Where to listen for other members. */
-  readonly peerPort?: PeerListenerOptions | undefined
-  readonly timing?: ElectionTiming | undefined
   /** Logs a line about other members for the operator. */
   readonly say: (text: string) => void
 }
 
 /** Starts the two threads. Later failures, including a log that cannot be opened, are reported through `onFatal`. */
-export function startWorkerPipeline({
-  workerFile,
-  log,
-  origin,
-  sizes = defaultRingBufferSizes,
-  founding,
-  peerPort,
-  timing,
-  say,
-}: WorkerPipelineOptions): Pipeline {
+export function startWorkerPipeline(options: WorkerPipelineOptions): Pipeline {
+  const { workerFile, log, origin, sizes = defaultRingBufferSizes, founding, peerPort, timing, say } = options
   const memory = createPipelineMemory(sizes, 'shared')
   const control = new Int32Array(memory.control)
   const applyWord = new Int32Array(memory.applyWord)
@@ -63,7 +42,7 @@ export function startWorkerPipeline({
     onFatal?.(error)
   }
 
-  const start = (name: string, workerData: ConsensusWorkerData | LogWorkerData): RunningWorker => {
+  const start = (name: string, workerData: ConsensusWorkerData | LogWorkerData) => {
     const worker = new Worker(workerFile, { workerData, name, execArgv: [] })
     worker.on('message', (message: WorkerFailure | { readonly type: 'said'; readonly text: string }) => {
       if (message.type === 'said') say(message.text)
@@ -83,24 +62,12 @@ export function startWorkerPipeline({
     start('log', { role: 'log', memory, log }),
   ]
 
-  const proposals = new RingWriter(memory.proposals, consensusWake)
-  const committed = new MessageReceiver<ConsensusToApplyMessage>(new RingReader(memory.committed, consensusWake))
-  const hasWork = (): boolean => committed.reader.hasNext() || proposals.hasRoomAgain()
-  return {
+  return connectPipeline(memory, consensusWake, {
     origin,
-    proposals,
-    sender: new MessageSender(proposals),
-    committed,
-    get hasRoom() {
-      return Atomics.load(control, sharedControlWordIndex.hasRoom) === 1
-    },
-    withdrawBefore: (number) => void Atomics.store(control, sharedControlWordIndex.failedBefore, number),
-    withdrawn: new CancelledProposalFlags(memory.withdrawn),
-    takeFlushes: createFlushSampleReader(memory),
     expectEnd: () => {
       isClosing = true
     },
-    whenWork: (callback) => waitForWakeAsync(applyWord, hasWork, callback),
+    waitForWork: (hasWork, callback) => waitForWakeAsync(applyWord, hasWork, callback),
     onFatal: (callback) => {
       onFatal = callback
       if (failure !== undefined) callback(failure)
@@ -120,10 +87,8 @@ export function startWorkerPipeline({
       await ended
       clearTimeout(timer)
     },
-  }
+  })
 }
-
-type RunningWorker = { readonly worker: Worker; readonly exited: Promise<void> }
 
 function fromFailure(name: string, { code, message, hint, cause }: WorkerFailure): Error {
   const because = cause === undefined ? undefined : new Error(cause)

@@ -3,19 +3,14 @@ import type { FrameHeaders, FrameStreamAdmission } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { checkHandshake, compareIncarnations, decodeRaftLogStateHeaders, type HandshakeRejection } from './handshake.ts'
-import type { OutgoingStreams } from './outgoing-streams.ts'
+import type { OutgoingStreams, OutgoingStreamsOptions } from './outgoing-streams.ts'
 import type { PeerLogLossDetector, ReportedLogPosition } from './peer-logs.ts'
-import type { PeerNetwork } from './peer-network.ts'
 import { decodePeerMessage } from './peer-wire.ts'
-import type { MembershipView, PeerMessage } from './peers.ts'
+import type { MembershipView } from './peers.ts'
 
-export type IncomingStreamsOptions = {
-  readonly network: Pick<PeerNetwork, 'monotonicMs'>
-  /** Undefined until the log is recovered. No stream is accepted before that. */
-  readonly view: () => MembershipView | undefined
+export type IncomingStreamsOptions = Pick<OutgoingStreamsOptions, 'network' | 'view' | 'deliver'> & {
   readonly logs: () => PeerLogLossDetector
   readonly outgoing: Pick<OutgoingStreams, 'noteHeard' | 'reset' | 'resetStale'>
-  readonly deliver: (message: PeerMessage) => void
   readonly say: (text: string) => void
 }
 

@@ -3,7 +3,7 @@
  * else, so that a vote or a heartbeat never waits behind data.
  */
 import type { FrameClientOptions, FrameSender, PeerTls } from '@cluster/http'
-import { describeError } from '@cluster/prelude'
+import { describeError, getOrCreate } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import {
   encodeRaftLogStateHeaders,
@@ -17,7 +17,7 @@ import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
   readonly network: PeerNetwork
-  /** Undefined until the log is recovered. No stream is opened before that. */
+  /** Undefined until the log is recovered. No stream is opened or accepted before that. */
   readonly view: () => MembershipView | undefined
   readonly urlsOf: (member: MemberId) => readonly string[]
   /** The URLs outside the member list at which a member may be. */
@@ -88,12 +88,8 @@ export class OutgoingStreams {
   /** Closes the streams to a peer, except those younger than `ageMsMin`. The next message reopens them. */
   reset(to: MemberId, ageMsMin: number): void {
     for (const stream of this.#streams.values()) {
-      if (
-        stream.to !== to ||
-        stream.open === undefined ||
-        this.#options.network.monotonicMs() - stream.open.sinceMs < ageMsMin
-      )
-        continue
+      if (stream.to !== to || stream.open === undefined) continue
+      if (this.#options.network.monotonicMs() - stream.open.sinceMs < ageMsMin) continue
       stream.open.sender.close()
       stream.open = undefined
     }
@@ -106,12 +102,11 @@ export class OutgoingStreams {
 
   /** Describes why a member is unreachable. Only its control stream is checked, because its streams fail together. */
   problemWith(id: MemberId): string | undefined {
-    const { silenceTimeoutMs, urlsOf } = this.#options
+    const { network, silenceTimeoutMs, urlsOf } = this.#options
     const stream = this.#streams.get(`${id} control`)
     if (stream?.failure !== undefined) return `member ${id} is not reached: ${stream.failure}`
-    const isSilent =
-      this.#options.network.monotonicMs() - (this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY) <
-      2 * silenceTimeoutMs
+    const timedOutMs = this.#timedOutMs.get(id) ?? Number.NEGATIVE_INFINITY
+    const isSilent = network.monotonicMs() - timedOutMs < 2 * silenceTimeoutMs
     const url = this.#workingUrls.get(id)
     if (stream?.open === undefined || url === undefined) return undefined
     if (isSilent) return `member ${id} does not answer: it takes connections at ${url}; check the way back`
@@ -125,12 +120,8 @@ export class OutgoingStreams {
   }
 
   #streamTo(to: MemberId, channel: Channel): Stream {
-    const name = `${to} ${channel}`
-    const known = this.#streams.get(name)
-    if (known !== undefined) return known
-    const stream: Stream = { to, channel, isOpening: false, queue: [], attempts: 0 }
-    this.#streams.set(name, stream)
-    return stream
+    const create = (): Stream => ({ to, channel, isOpening: false, queue: [], attempts: 0 })
+    return getOrCreate(this.#streams, `${to} ${channel}`, create)
   }
 
   /** After a partition, TCP's backoff can last as long as the partition did. So streams to a silent peer are replaced. */

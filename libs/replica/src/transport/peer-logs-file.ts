@@ -7,11 +7,7 @@ import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
 import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
-export type PeerLogPositionsFile = {
-  readonly logs: PeerLogLossDetector
-  /** Writes pending changes. */
-  readonly close: () => Promise<void>
-}
+export type PeerLogPositionsFile = ReturnType<typeof openPeerLogPositionsFile>
 
 /** A new peer is saved at once. Terms and indexes wait this long, because they change with every write. */
 const saveDelayMs = 5000
@@ -22,7 +18,7 @@ const saveDelayMs = 5000
  * @param owner identifies this member's own log. `rm -r DIRECTORY/*` leaves the file behind, and a new log must ignore
  *   it.
  */
-export function openPeerLogPositionsFile(directory: string, owner: string): PeerLogPositionsFile {
+export function openPeerLogPositionsFile(directory: string, owner: string) {
   const path = join(directory, '.peer-logs')
   let timer: NodeJS.Timeout | undefined
   let saving = Promise.resolve()
@@ -39,6 +35,7 @@ export function openPeerLogPositionsFile(directory: string, owner: string): Peer
   })
   return {
     logs,
+    /** Writes pending changes. */
     close: () => {
       if (timer !== undefined) save()
       return saving

@@ -3,29 +3,26 @@ import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
 import type { ProblemsByTopic } from '../problems.ts'
 
+type Envelope<Type> = { readonly type: Type; readonly from: MemberId; readonly to: MemberId }
+
 export type PeerMessage =
   | Message
   | ForwardedProposals
   /**
    * Made by the local transport when a handshake shows that this member can no longer take part. Never sent in a frame.
    */
-  | { readonly type: 'excluded'; readonly from: MemberId; readonly to: MemberId; readonly why: MemberRejectionReason }
+  | (Envelope<'excluded'> & { readonly why: MemberRejectionReason })
   /** Clock synchronization between members; see time-exchange.ts. */
-  | ({ readonly type: 'clock-request'; readonly from: MemberId; readonly to: MemberId } & ClockRequest)
-  | ({ readonly type: 'clock'; readonly from: MemberId; readonly to: MemberId } & ClockResponse)
+  | (Envelope<'clock-request'> & ClockRequest)
+  | (Envelope<'clock'> & ClockResponse)
   /**
    * Sent to every other member once a second. It shows which members are up, and keeps the streams open for an
    * election. `applied` is the sender's last applied index.
    */
-  | ({
-      readonly type: 'alive'
-      readonly from: MemberId
-      readonly to: MemberId
-      readonly applied?: number
-    } & StateHashAndSkewReport)
+  | (Envelope<'alive'> & { readonly applied?: number } & StateHashAndSkewReport)
   /** The transfer of a snapshot in chunks; see consensus/snapshot-transfer.ts. */
-  | ({ readonly type: 'snapshot-request'; readonly from: MemberId; readonly to: MemberId } & SnapshotRequest)
-  | ({ readonly type: 'snapshot-part'; readonly from: MemberId; readonly to: MemberId } & SnapshotPart)
+  | (Envelope<'snapshot-request'> & SnapshotRequest)
+  | (Envelope<'snapshot-part'> & SnapshotPart)
 
 /** Identifies the requesting process, and carries its monotonic clock at the time of the request. */
 export type ClockRequest = { readonly origin: number; readonly askedMs: number }

@@ -59,19 +59,8 @@ export async function openSocketTransport(options: SocketTransportOptions): Prom
     say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
   const log = { ...silentLogger, info: tell, warn: tell }
   const listeners: HttpListener[] = []
-  for (const { address, tls } of listen) {
-    listeners.push(
-      await serveFrameStreams({
-        listen: address,
-        tls,
-        protocol: peerProtocolName,
-        frameBytesMax,
-        receive,
-        answer,
-        log,
-      }),
-    )
-  }
+  const shared = { protocol: peerProtocolName, frameBytesMax, receive, answer, log }
+  for (const { address, tls } of listen) listeners.push(await serveFrameStreams({ ...shared, listen: address, tls }))
   return {
     ...peers,
     listeners,
