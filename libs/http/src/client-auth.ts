@@ -19,15 +19,6 @@ import {
 } from './tls-context.ts'
 import { formatRemoteAddress } from './tls-handshakes.ts'
 
-export type ClientCertVerifier = {
-  /** The options to create Node's TLS server with. */
-  readonly options: ServerOptions
-  /**
-   * Installs the client check on a server that was created with `options`. It runs before the server's other handlers.
-   */
-  readonly guard: <Guarded extends Server>(server: Guarded) => Guarded
-}
-
 /**
  * How often changed files and expired certificates are checked for. A revoked client must be disconnected within five
  * seconds.
@@ -49,11 +40,7 @@ const identityOf = ({ subject, extensions, publicKey }: Certificate): string =>
   JSON.stringify([subject, extensions.subjectAltName, publicKey.export({ type: 'spki', format: 'pem' })])
 
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
-export function createClientCertVerifier(
-  given: ServerTls,
-  refusals: RefusedConnectionLog,
-  log: Logger,
-): ClientCertVerifier {
+export function createClientCertVerifier(given: ServerTls, refusals: RefusedConnectionLog, log: Logger) {
   const tls = new TlsContext(given, log)
   const { clientAuth = 'required', allowedClients = 'any' } = given
   const requestCert = tls.hasAuthorities && clientAuth !== 'none'
@@ -133,10 +120,12 @@ export function createClientCertVerifier(
   }
 
   return {
+    /** The options to create Node's TLS server with. */
     // With `rejectUnauthorized`, Node would close the connection without a reason to log. `authorize` enforces
     // OpenSSL's verdict instead.
-    options: { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] },
-    guard: (server) => {
+    options: { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] } satisfies ServerOptions,
+    /** Installs the client check on a server that was created with `options`. It runs before its other handlers. */
+    guard: <Guarded extends Server>(server: Guarded): Guarded => {
       // Prepended, so that it runs before the HTTP server starts reading.
       if (requestCert) server.prependListener('secureConnection', admit)
       const poll = (): void => {

@@ -80,35 +80,7 @@ export interface ResponseStream {
 export type ExchangeHandler = (exchange: Exchange) => void
 
 /** The size limits and timeouts of a `serveExchanges` listener. The defaults are in `defaultExchangeLimits`. */
-export type ExchangeLimits = {
-  /** The maximum size of the request line and headers. A larger head gets 431. */
-  readonly headSizeBytesMax?: number
-  /** The maximum size of a body. For a larger one the handler sees `isBodyCut`. */
-  readonly bodySizeBytesMax?: number
-  /** The time allowed from the first to the last byte of a head. A slower request gets 408. */
-  readonly headTimeoutMs?: number
-  /** The time allowed from the end of the head to the end of the body. A slower request gets 408. */
-  readonly bodyTimeoutMs?: number
-  /** The connection is closed if more than `writeHighWaterBytes` are buffered and do not drain within this time. */
-  readonly stallTimeoutMs?: number
-  /** An idle connection is closed after this time. */
-  readonly idleTimeoutMs?: number
-  /**
-   * Limits on pipelined input while a response is pending. Above the size, reading pauses; after the timeout, the
-   * connection is closed.
-   */
-  readonly aheadSizeBytesMax?: number
-  readonly aheadTimeoutMs?: number
-  /**
-   * The maximum number of concurrent connections. A further one evicts an idle connection, or gets 503 if there is
-   * none.
-   */
-  readonly connectionsMax?: number
-  /**
-   * The size of the write buffer above which `write` returns false. At least 16 KiB, the socket's own high-water mark.
-   */
-  readonly writeHighWaterBytes?: number
-}
+export type ExchangeLimits = { readonly [Name in keyof typeof defaultExchangeLimits]?: number }
 
 export type ExchangeServeOptions = {
   readonly listen: ListenAddress

@@ -3,12 +3,7 @@
  * whether the request may have reached the server.
  */
 
-import {
-  Agent as HttpAgent,
-  request as httpRequest,
-  type IncomingMessage,
-  type ClientRequest as NodeRequest,
-} from 'node:http'
+import { Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Agent as HttpsAgent } from 'node:https'
 import { isIP, type Socket } from 'node:net'
 import type { Logger } from '@cluster/prelude'
@@ -150,7 +145,7 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       ...(request.tunnel === undefined ? {} : { socket: request.tunnel }),
     }
     const target = socketPath === undefined ? url : new URL(`http://localhost${url.pathname}${url.search}`)
-    const outgoing: NodeRequest = transport.request(target, { ...options, agent: transport.agent })
+    const outgoing = transport.request(target, { ...options, agent: transport.agent })
     const isTls = url.protocol === 'https:' && socketPath === undefined
     let isConnected = false
     outgoing.on('socket', (socket) => {

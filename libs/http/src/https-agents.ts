@@ -9,10 +9,7 @@ import { avoidNode20PeerCertCrash, toDerCertificateChain } from './server-certif
 import type { ClientTls } from './tls.ts'
 import { TlsContext, tlsConnectOptions } from './tls-context.ts'
 
-export type HttpsAgents = {
-  readonly current: () => { readonly request: typeof request; readonly agent: Agent }
-  readonly close: () => void
-}
+export type HttpsAgents = ReturnType<typeof openHttpsAgents>
 
 class HardenedAgent extends Agent {
   override createConnection(...given: Parameters<Agent['createConnection']>): ReturnType<Agent['createConnection']> {
@@ -23,7 +20,7 @@ class HardenedAgent extends Agent {
 }
 
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
-export function openHttpsAgents(options: ClientTls, log: Logger | undefined): HttpsAgents {
+export function openHttpsAgents(options: ClientTls, log: Logger | undefined) {
   const tls = new TlsContext(options, log)
   // No TLS session reuse: a resumed session would skip certificate verification.
   const openAgent = (): Agent =>

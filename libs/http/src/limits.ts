@@ -6,31 +6,53 @@ const mebibyte = 1024 * 1024
 
 /** The defaults of `serveExchanges`, which serves the store's API. */
 export const defaultExchangeLimits = {
+  /** The maximum size of the request line and headers. A larger head gets 431. */
   headSizeBytesMax: mebibyte,
+  /** The maximum size of a body. For a larger one the handler sees `isBodyCut`. */
   bodySizeBytesMax: 10 * mebibyte + 64 * 1024,
+  /** The time allowed from the first to the last byte of a head. A slower request gets 408. */
   headTimeoutMs: 10_000,
+  /** The time allowed from the end of the head to the end of the body. A slower request gets 408. */
   bodyTimeoutMs: 60_000,
+  /** The connection is closed if more than `writeHighWaterBytes` are buffered and do not drain within this time. */
   stallTimeoutMs: 120_000,
-  /** Longer than the idle timeouts of load balancers and NAT gateways, which clients already have to handle. */
+  /**
+   * An idle connection is closed after this time. The default is longer than the idle timeouts of load balancers and NAT
+   * gateways, which clients already have to handle.
+   */
   idleTimeoutMs: 600_000,
   /**
-   * The most pipelined input that is buffered during a response. Above it reading pauses, and a disconnect goes
-   * unnoticed.
+   * Limits on pipelined input while a response is pending. Above the size, reading pauses, and a disconnect goes
+   * unnoticed; after the timeout, the connection is closed.
    */
   aheadSizeBytesMax: 64 * 1024,
   aheadTimeoutMs: 10_000,
+  /**
+   * The maximum number of concurrent connections. A further one evicts an idle connection, or gets 503 if there is
+   * none.
+   */
   connectionsMax: 16_384,
+  /**
+   * The size of the write buffer above which `write` returns false. At least 16 KiB, the socket's own high-water mark.
+   */
   writeHighWaterBytes: 64 * 1024,
 } as const
 
 /** The defaults of `serve`, which serves fleetd's API. */
 export const defaultServeLimits = {
+  /** The maximum size of the request line and headers. A larger head gets 431. */
   headerSizeBytesMax: 16 * 1024,
+  /** The maximum size of a body. A larger one gets 413, and the connection is closed. */
   bodySizeBytesMax: 16 * mebibyte,
+  /** The time allowed for the head of a request. A slower request gets 408. */
   headTimeoutMs: 10_000,
+  /** The time allowed for the head and body. A slower request gets 408. */
   requestTimeoutMs: 60_000,
+  /** The connection is closed if the client reads nothing of a buffered response for this long. */
   stallTimeoutMs: 120_000,
+  /** The idle time between two requests after which the connection is closed. */
   keepAliveTimeoutMs: 75_000,
+  /** The maximum number of concurrent connections. Further ones are dropped. */
   connectionsMax: 4096,
 } as const
 

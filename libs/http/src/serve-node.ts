@@ -5,10 +5,10 @@ import { createServer as createHttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
+import { isClusterError, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
 import { createHostOriginCheck, type HostOriginCheck } from './browser-guard.ts'
-import { type ConnectionLimiter, processConnectionLimiter } from './capacity.ts'
+import { processConnectionLimiter } from './capacity.ts'
 import { systemErrorCode } from './errors.ts'
 import type { ExchangeServeOptions } from './exchange.ts'
 import {
@@ -31,22 +31,7 @@ import { limitHandshakes } from './tls-handshakes.ts'
 import { mayHaveBody, renderErrorBody, renderErrorResponse } from './write-response.ts'
 
 /** The limits of a listener. The defaults are in `defaultServeLimits`. */
-export type ServeLimits = {
-  /** The maximum size of the request line and headers. A larger head gets 431. */
-  readonly headerSizeBytesMax?: number
-  /** The maximum size of a body. A larger one gets 413, and the connection is closed. */
-  readonly bodySizeBytesMax?: number
-  /** The time allowed for the head of a request. A slower request gets 408. */
-  readonly headTimeoutMs?: number
-  /** The time allowed for the head and body. A slower request gets 408. */
-  readonly requestTimeoutMs?: number
-  /** The connection is closed if the client reads nothing of a buffered response for this long. */
-  readonly stallTimeoutMs?: number
-  /** The idle time between two requests after which the connection is closed. */
-  readonly keepAliveTimeoutMs?: number
-  /** The maximum number of concurrent connections. Further ones are dropped. */
-  readonly connectionsMax?: number
-}
+export type ServeLimits = { readonly [Name in keyof typeof defaultServeLimits]?: number }
 
 export type ServeOptions = Omit<ExchangeServeOptions, 'limits'> & {
   readonly limits?: ServeLimits
@@ -147,15 +132,12 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
 
-type AnswerContext = {
+type AnswerContext = Required<Pick<ServeOptions, 'capacity' | 'log' | 'onError'>> & {
   readonly guard: HostOriginCheck
   readonly isUnix: boolean
   readonly limits: Required<ServeLimits>
-  readonly capacity: ConnectionLimiter
   readonly refusals: RefusedConnectionLog
   readonly forced: AbortSignal
-  readonly log: Logger
-  readonly onError: (error: unknown, request: HttpRequest) => HttpResponse
 }
 
 async function answer(
@@ -187,26 +169,20 @@ async function answer(
 
   const refusal = guard((name) => firstOf(incoming.headers[name]))
   if (refusal !== undefined) refusals.add(refusal.reason, incoming.socket.remoteAddress)
-  const request: ReadRequest =
+  const held = (sizeBytes: number): void => capacity.incoming.hold(body, sizeBytes)
+  const request =
     refusal === undefined
-      ? requestOf(
-          incoming,
-          identifySocketPeer(incoming.socket, isUnix),
-          limits.bodySizeBytesMax,
-          gone.signal,
-          (sizeBytes) => capacity.incoming.hold(body, sizeBytes),
-        )
-      : { kind: 'refused', answer: textResponse(refusal.status, renderErrorBody(refusal)) }
+      ? requestOf(incoming, identifySocketPeer(incoming.socket, isUnix), limits.bodySizeBytesMax, gone.signal, held)
+      : textResponse(refusal.status, renderErrorBody(refusal))
   let response: HttpResponse
   try {
-    response = request.kind === 'valid' ? await handler(request.value) : request.answer
+    response = 'status' in request ? request : await handler(request)
   } catch (error) {
-    if (request.kind !== 'valid') return
-    if (gone.signal.aborted) return
+    if ('status' in request || gone.signal.aborted) return
     if (statusOfError(error) === 500) {
-      log.error('request failed', { method: request.value.method, path: request.value.path, ...errorFields(error) })
+      log.error('request failed', { method: request.method, path: request.path, ...errorFields(error) })
     }
-    response = onError(error, request.value)
+    response = onError(error, request)
   }
   try {
     await respond(response, incoming, outgoing)
@@ -274,42 +250,36 @@ function drain(incoming: IncomingMessage): Promise<void> {
   })
 }
 
-type ReadRequest =
-  | { readonly kind: 'valid'; readonly value: HttpRequest }
-  | { readonly kind: 'refused'; readonly answer: HttpResponse }
-
-/** @param held called with the number of body bytes read so far */
+/** Returns the request, or the response that refuses it. @param held called with the number of body bytes read so far */
 function requestOf(
   incoming: IncomingMessage,
   peer: HttpPeer,
   bodySizeBytesMax: number,
   signal: AbortSignal,
   held: (sizeBytes: number) => void,
-): ReadRequest {
+): HttpRequest | HttpResponse {
   const target = incoming.url ?? ''
   const [, path = '', query = ''] = /^(?:https?:\/\/[^/?#]*)?(\/[^?#]*)(?:\?([^#]*))?$/i.exec(target) ?? []
-  if (path === '') return { kind: 'refused', answer: textResponse(400, `not a path: ${target.slice(0, 200)}`) }
+  if (path === '') return textResponse(400, `not a path: ${target.slice(0, 200)}`)
   try {
     decodeURIComponent(path)
   } catch {
-    return { kind: 'refused', answer: textResponse(400, `bad percent escape in the path: ${path.slice(0, 200)}`) }
+    return textResponse(400, `bad percent escape in the path: ${path.slice(0, 200)}`)
   }
   const lengthBytes = Number(incoming.headers['content-length'] ?? 0)
   if (lengthBytes > bodySizeBytesMax) {
-    return { kind: 'refused', answer: textResponse(413, bodyTooLarge(bodySizeBytesMax).message) }
+    return textResponse(413, bodyTooLarge(bodySizeBytesMax).message)
   }
-  const headers = rawHeadersToPairs(incoming.rawHeaders)
-  const value: HttpRequest = {
+  return {
     method: incoming.method ?? '',
     target,
     path,
     query: new URLSearchParams(query),
-    headers,
+    headers: rawHeadersToPairs(incoming.rawHeaders),
     body: limited(incoming, bodySizeBytesMax, held),
     peer,
     signal,
   }
-  return { kind: 'valid', value }
 }
 
 async function* limited(
