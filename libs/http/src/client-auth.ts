@@ -119,11 +119,12 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     }
   }
 
+  // With `rejectUnauthorized`, Node would close the connection without a reason to log. `authorize` enforces OpenSSL's
+  // verdict instead.
+  const options: ServerOptions = { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] }
   return {
     /** The options to create Node's TLS server with. */
-    // With `rejectUnauthorized`, Node would close the connection without a reason to log. `authorize` enforces
-    // OpenSSL's verdict instead.
-    options: { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] } satisfies ServerOptions,
+    options,
     /** Installs the client check on a server that was created with `options`. It runs before its other handlers. */
     guard: <Guarded extends Server>(server: Guarded): Guarded => {
       // Prepended, so that it runs before the HTTP server starts reading.

@@ -8,7 +8,6 @@ import { forkIncarnation } from '../incarnation.ts'
 import { type ForceNewClusterChange, toConfigurationChange } from '../member-changes.ts'
 import type { ForceNewClusterRequest } from '../threads/messages.ts'
 import type { MembershipView } from '../transport/peers.ts'
-import type { AppliedMembership } from './membership.ts'
 
 export type ForceNewClusterOptions = {
   /** Makes this member the only one, whatever the log says. */
@@ -44,7 +43,7 @@ export function shouldForceNewCluster(
 }
 
 export type ForceNewClusterHooks = {
-  readonly membership: Pick<AppliedMembership, 'view' | 'members'>
+  readonly membership: { readonly view: MembershipView; readonly members: readonly string[] }
   readonly origin: number
   /** Resolves when the entries that the consensus thread sends in response are applied. */
   readonly request: (message: ForceNewClusterRequest) => Promise<void>

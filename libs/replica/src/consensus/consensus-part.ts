@@ -29,7 +29,7 @@ import { defaultTiming, type ElectionTiming } from './timing.ts'
 
 export type ConsensusStageOptions = Pick<RecoveryOptions, 'founding'> & {
   readonly memory: PipelineMemory
-  /** Identifies the proposals of this process. It must differ from that of every earlier run of the member. */
+  /** Identifies this process's proposals: an unsigned 32-bit number that differs from that of every earlier run. */
   readonly origin: number
   readonly wakes: { readonly apply: ThreadWaker; readonly log: ThreadWaker }
   readonly peers: PeerTransport

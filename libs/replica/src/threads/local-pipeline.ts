@@ -46,12 +46,8 @@ export type SingleThreadPipelineOptions = PassedOn & {
 /** Starts the consensus and log-writing stages in this thread, over an open log. */
 export function createSingleThreadPipeline(options: SingleThreadPipelineOptions): Pipeline {
   const { opened, origin, monotonicMs, schedule = scheduleTurn, sizes = defaultRingBufferSizes } = options
-  const {
-    peers = noopPeerTransport,
-    founding = new Uint8Array(0),
-    random = systemRandom,
-    atDisk = (log) => log,
-  } = options
+  const { peers = noopPeerTransport, founding = new Uint8Array(0), random = systemRandom } = options
+  const { atDisk = (log) => log } = options
   const memory = createPipelineMemory(sizes, 'local')
   const control = new Int32Array(memory.control)
   let cancelTurn: (() => void) | undefined
