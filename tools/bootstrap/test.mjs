@@ -72,8 +72,8 @@ function nxRuns(part, base = 'main') {
       ['affected', '-t', 'test', `--base=${base}`, '--exclude=tag:layer:tool', '--parallel=3'],
     ]
   }
-  if (part === 'all') return [target('default', 6), target('long', 2)]
-  return [target(part, { default: 6, e2e: 4, containers: 2 }[part] ?? 3)]
+  if (part === 'all') return [target('default', 5), target('long', 2)]
+  return [target(part, { default: 5, e2e: 4, containers: 2 }[part] ?? 3)]
 }
 
 /** Runs nx, prints each suite's line as the suite ends, and returns nx's record of its tasks. */

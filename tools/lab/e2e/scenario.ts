@@ -89,7 +89,6 @@ export const everyMachineListed = async (): Promise<void> => {
   const lab = theLab()
   await until(() => Promise.all(machineNames.map(async (machine) => (await listedMachines(lab, machine)).length)), {
     what: 'three machines listed by each',
-    everyMs: 200,
     is: (counts) => counts.every((count) => count === machineNames.length),
   })
 }
@@ -110,7 +109,6 @@ async function filesOfUnit(name: string): Promise<readonly string[]> {
 export const untilLogged = (machine: string, text: string, ...filters: readonly string[]): Promise<string> =>
   until(() => theLab().run(machine, ['journalctl', '--output=cat', ...filters]), {
     what: `"${text}" in the journal of ${machine}`,
-    everyMs: 200,
     is: (lines) => lines.includes(text),
   })
 

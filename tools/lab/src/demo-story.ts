@@ -232,6 +232,8 @@ async function runningPlace<M extends StageMachine>(
   const look = async (): Promise<readonly M[]> => (await stage.activeOn(unit)).filter((one) => among.includes(one))
   const [place] = await until(look, {
     what: `${unit} active on one machine`,
+    // The demonstration prints how long this took.
+    everyMs: 50,
     is: ({ length }) => length === 1,
     signal,
   })

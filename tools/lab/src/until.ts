@@ -6,6 +6,10 @@ export type UntilOptions<T> = {
   readonly what: string
   /** Against hanging alone: a busy host may take its time. Default: three minutes. */
   readonly timeoutMs?: number | undefined
+  /**
+   * The pause between two probes. Default: twice the duration of the last probe, from 50 ms to 1 s, because a probe that
+   * starts a process would otherwise take a whole core from the cluster that it waits for.
+   */
   readonly everyMs?: number | undefined
   /** Whether the value is the one waited for. What it throws ends the waiting. */
   readonly is: (value: T) => boolean
@@ -13,21 +17,23 @@ export type UntilOptions<T> = {
 }
 
 /**
- * Looks again and again until what is seen is what was waited for, and gives it.
- * A look that throws counts as not yet; its error is the cause when time runs out.
+ * Polls `look` until `is` accepts its value, and returns the value. A probe that throws counts as "not yet"; its error
+ * is the cause of the timeout.
  *
  * @throws LabError `lab/timeout` that shows the last thing seen
  */
 export async function until<T>(look: () => Promise<T> | T, options: UntilOptions<T>): Promise<T> {
-  const { what, timeoutMs = 180_000, everyMs = 50, is, signal } = options
+  const { what, timeoutMs = 180_000, everyMs, is, signal } = options
   const startMs = performance.now()
   let last: Seen<T>
   for (;;) {
+    const probeStartMs = performance.now()
     last = await lookOnce(look)
     if (last.kind === 'value' && is(last.value)) return last.value
     signal?.throwIfAborted()
     if (performance.now() - startMs > timeoutMs) break
-    await delay(everyMs, undefined, signal === undefined ? {} : { signal })
+    const pauseMs = everyMs ?? Math.min(Math.max(2 * (performance.now() - probeStartMs), 50), 1000)
+    await delay(pauseMs, undefined, signal === undefined ? {} : { signal })
   }
   throw new LabError('lab/timeout', `${what}: not within ${timeoutMs / 1000} s; last seen: ${render(last)}`, {
     cause: last.kind === 'failure' ? last.error : undefined,
