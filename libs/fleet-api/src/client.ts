@@ -5,7 +5,7 @@
 
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
-import { FleetApiError } from './errors.ts'
+import { FleetApiError, wrongServerHint } from './errors.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
 import type { Route, RouteInput, RouteResponseBody } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
@@ -122,9 +122,8 @@ export function createFleetClient(
     async newToken(user, signal) {
       const issued = await methods.putUser(user, { token: true }, signal)
       if (issued !== undefined) return issued
-      throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, {
-        hint: `check that ${endpoint} is a fleetd`,
-      })
+      const hint = wrongServerHint(endpoint)
+      throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, { hint })
     },
     watch: ({ signal } = {}) =>
       watchEvents({

@@ -3,7 +3,7 @@
 import { type ClientTls, createHttpClient, type HttpClient, HttpError, readText, systemErrorCode } from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
-import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode, wrongServerHint } from './errors.ts'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader } from './warning.ts'
 
@@ -113,11 +113,7 @@ function asApiError(error: unknown, endpoint: FleetEndpoint, timeoutMs: number):
     case 'http/invalid-answer':
     case 'http/body-too-large':
     case 'http/bad-request':
-      return failed(
-        'fleet-api/invalid-answer',
-        `${text} does not answer like a fleetd`,
-        `check that ${text} is a fleetd`,
-      )
+      return failed('fleet-api/invalid-answer', `${text} does not answer like a fleetd`, wrongServerHint(text))
     default:
       return failed('fleet-api/unreachable', `fleetd cannot be reached at ${text}`, remedyOf(error, endpoint))
   }

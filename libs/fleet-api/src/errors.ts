@@ -62,3 +62,6 @@ export const catchUnsupportedRoute = <Value>(call: Promise<Value>): Promise<Valu
     if (isClusterError(error, 'fleet-api/unsupported')) return 'unsupported'
     throw error
   })
+
+/** The hint for a response that no fleetd would send. */
+export const wrongServerHint = (endpoint: string): string => `check that ${endpoint} is a fleetd`

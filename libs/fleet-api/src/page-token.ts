@@ -41,12 +41,7 @@ export function decodePageToken(text: string, limit: number): Result<PageToken, 
  */
 function decodeBase64Url(input: string): Result<readonly number[], { readonly message: string }> {
   const illegal = (at: number) => err({ message: `illegal base64 data at input byte ${at}` })
-  const isLineEnd = (at: number): boolean => input[at] === '\r' || input[at] === '\n'
-  const skipLineEnds = (from: number): number => {
-    let at = from
-    while (at < input.length && isLineEnd(at)) at++
-    return at
-  }
+  const skipLineEnds = (from: number): number => from + input.slice(from).search(/[^\r\n]|$/)
   let symbols = ''
   let at = skipLineEnds(0)
   while (at < input.length && alphabet.test(input[at] ?? '')) {

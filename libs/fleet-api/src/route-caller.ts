@@ -1,7 +1,7 @@
 /** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
 
 import { renderGoJson } from '@cluster/go-text'
-import { FleetApiError, type FleetApiErrorCode } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode, wrongServerHint } from './errors.ts'
 import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
@@ -139,7 +139,7 @@ function failure(place: string, endpoint: string, { status, body, warnings }: Fl
   const answer = { status, body: body.slice(0, 4096), message, reasons: warnings.flatMap((text) => text.split('\n')) }
   const error = (code: FleetApiErrorCode, hint: string | undefined): FleetApiError =>
     new FleetApiError(code, `${place}: HTTP ${status}${message === '' ? '' : `: ${message}`}`, { answer, hint })
-  const wrongServer = `check that ${endpoint} is a fleetd`
+  const wrongServer = wrongServerHint(endpoint)
   if (status < 400) return error('fleet-api/invalid-answer', wrongServer)
   if (status < 500) return error('fleet-api/refused', status === 404 && message === '' ? wrongServer : undefined)
   const hint =

@@ -35,8 +35,8 @@ const originalRoutes = {
   listStates: route('GET', '/fleet/v1/state', 'read', {
     summary: 'List the systemd states of units, by unit and machine',
     query: object({
-      unit: withWireName('unitName', withOpenApiDescription('Only of this unit', schema.optionalString)),
-      machineId: withWireName('machineID', withOpenApiDescription('Only on this machine', schema.optionalString)),
+      unit: withWireName('unitName', schema.optionalString, 'Only of this unit'),
+      machineId: withWireName('machineID', schema.optionalString, 'Only on this machine'),
     }),
     reply: schema.listPageSchema('states', schema.unitState),
     isPaged: true,
@@ -152,14 +152,13 @@ export const routes = {
       lines: withOpenApiDescription('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
       afterMs: withWireName(
         'after',
-        withOpenApiDescription(
-          'Only later lines, in milliseconds since 1970',
-          v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/)),
-        ),
+        v.optional(logNumber(/^\d{1,15}(\.\d{1,6})?$/)),
+        'Only later lines, in milliseconds since 1970',
       ),
       machineId: withWireName(
         'machineID',
-        withOpenApiDescription('From this machine, also when the unit has left it', v.optional(schema.machineId())),
+        v.optional(schema.machineId()),
+        'From this machine, also when the unit has left it',
       ),
     }),
     reply: schema.unitLog,
@@ -227,10 +226,7 @@ export const routes = {
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
     query: object({
-      isForced: withWireName(
-        'force',
-        withOpenApiDescription('Even if the others would be no majority', v.optional(forceParameter)),
-      ),
+      isForced: withWireName('force', v.optional(forceParameter), 'Even if the others would be no majority'),
     }),
   }),
   /** The users and their roles. */

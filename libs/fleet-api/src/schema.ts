@@ -17,6 +17,7 @@ import {
 /** A string field that decodes to `''` when it is absent from the JSON. */
 const stringOrEmpty = v.optional(v.string(), '')
 
+const identity = <Value>(value: Value): Value => value
 const unlessEmpty = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
 
 /** A string field that is treated as absent when it is empty, in both encoding and decoding. */
@@ -55,11 +56,8 @@ export const unit = object({
     'inactive, loaded or launched; a global unit is inactive in lists',
     optionalString,
   ),
-  targetState: withWireName('desiredState', withOpenApiDescription('inactive, loaded or launched', optionalString)),
-  machineId: withWireName(
-    'machineID',
-    withOpenApiDescription('The machine that the unit is placed on', optionalString),
-  ),
+  targetState: withWireName('desiredState', optionalString, 'inactive, loaded or launched'),
+  machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
 })
@@ -126,11 +124,7 @@ const jobKinds = ['start', 'stop', 'restart'] as const
 export const agentUnitReportSchema = object({
   hasEnded: withOpenApiDescription(
     'The unit exited by itself. It does not run again when it moves, only when it is started',
-    withWireConversion(
-      v.optional(v.boolean()),
-      (hasEnded) => hasEnded || undefined,
-      (hasEnded) => hasEnded,
-    ),
+    withWireConversion(v.optional(v.boolean()), (hasEnded) => hasEnded || undefined, identity),
   ),
   invocation: withOpenApiDescription(
     "systemd's invocation ID of the last run; absent if the unit never ran",
@@ -161,10 +155,8 @@ export const oneTimeUnitCommandSchema = object(
     kind: v.picklist(jobKinds, invalidOrder),
     machineId: withWireName(
       'machineID',
-      withOpenApiDescription(
-        'Absent: every machine that has the unit',
-        v.optional(machineId('"machineID" is not the ID of a machine')),
-      ),
+      v.optional(machineId('"machineID" is not the ID of a machine')),
+      'Absent: every machine that has the unit',
     ),
   },
   invalidOrder,
@@ -190,10 +182,8 @@ export const unitState = object({
 /** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
 export type FleetUnitState = DecodedValue<typeof unitState>
 
-const metadata = withWireConversion(
-  v.record(v.string(), v.string()),
-  (decoded) => decoded,
-  (value) => Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
+const metadata = withWireConversion(v.record(v.string(), v.string()), identity, (value) =>
+  Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
 export const machine = object({
@@ -204,11 +194,11 @@ export const machine = object({
         v.string(),
         // An unknown cordon state from a newer daemon is read as `cordoned`, which implies less than `draining`.
         (state): 'cordoned' | 'draining' => (state === 'draining' ? state : 'cordoned'),
-        (state) => state,
+        identity,
       ),
     ),
   ),
-  hostName: withWireName('hostname', withOpenApiDescription('Extension', optionalString)),
+  hostName: withWireName('hostname', optionalString, 'Extension'),
   id: v.string(),
   metadata: v.optional(metadata, {}),
   primaryIp: withWireName('primaryIP', stringOrEmpty),
@@ -282,10 +272,7 @@ export const rescheduleBrakeSchema = withWireConversion(
 export type RescheduleBrakeStatus = DecodedValue<typeof rescheduleBrakeSchema>
 
 export const engineLeader = object({
-  machineId: withWireName(
-    'machineID',
-    withOpenApiDescription('Absent while no machine holds the engine lease', optionalString),
-  ),
+  machineId: withWireName('machineID', optionalString, 'Absent while no machine holds the engine lease'),
 })
 
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
@@ -294,7 +281,7 @@ export type FleetEngineLeader = DecodedValue<typeof engineLeader>
 export const machineCertificate = object({
   machineId: withWireName('machineID', v.string()),
   notAfter: withOpenApiDescription('RFC 3339, UTC', v.string()),
-  isOverdue: withWireName('overdue', withOpenApiDescription('It should have been renewed by now', v.boolean())),
+  isOverdue: withWireName('overdue', v.boolean(), 'It should have been renewed by now'),
 })
 
 /** Extension: the certificate that the cluster issued to a machine. */
@@ -327,18 +314,15 @@ export type FleetStoreMembership = DecodedValue<typeof storeMembership>
 const user = object({
   name: v.string(),
   roles: withOpenApiDescription('Such as viewer or operator:web@*', stringArray),
-  hasToken: withWireName('token', withOpenApiDescription('Whether the user has a token', v.boolean())),
-  hasPassword: withWireName('password', withOpenApiDescription('Whether the user has a password', v.boolean())),
+  hasToken: withWireName('token', v.boolean(), 'Whether the user has a token'),
+  hasPassword: withWireName('password', v.boolean(), 'Whether the user has a password'),
 })
 
 /** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
 export type FleetUser = DecodedValue<typeof user>
 
 export const accessRules = object({
-  isOn: withWireName(
-    'on',
-    withOpenApiDescription('False: every client that reaches the API has all rights', v.boolean()),
-  ),
+  isOn: withWireName('on', v.boolean(), 'False: every client that reaches the API has all rights'),
   users: v.array(user),
 })
 
@@ -392,10 +376,7 @@ export type MachinePlacementVerdict = DecodedValue<typeof machineVerdict>
 
 export const placementExplanationSchema = object({
   lines: withOpenApiDescription('The summary, and then the lines about single machines', stringArray),
-  machineId: withWireName(
-    'machineID',
-    withOpenApiDescription('The machine that the unit is placed on', optionalString),
-  ),
+  machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   machines: v.array(machineVerdict),
   situation: withOpenApiDescription(
     'unknown, not-wanted, global, placed, about-to-move, waiting or unreadable',
@@ -409,26 +390,22 @@ export const placementExplanationSchema = object({
 export type PlacementExplanation = DecodedValue<typeof placementExplanationSchema>
 
 /** Converts the scheduler's explanation of a unit's placement to the form that the API returns. */
-export const toApiUnitExplanation = ({
-  unit,
-  situation,
-  summary,
-  lines,
-  machines,
-}: Explanation): PlacementExplanation => ({
-  unit,
-  situation: situation.kind,
-  summary,
-  lines,
-  machineId: 'machine' in situation ? situation.machine : undefined,
-  machines: machines.map(({ machine, verdict }) => ({
-    machineId: machine,
-    fits: verdict.kind === 'fits' || verdict.kind === 'replace',
-    rule: verdict.kind,
-    text: verdictText(verdict),
-    verdict,
-  })),
-})
+export function toApiUnitExplanation({ unit, situation, summary, lines, machines }: Explanation): PlacementExplanation {
+  return {
+    unit,
+    situation: situation.kind,
+    summary,
+    lines,
+    machineId: 'machine' in situation ? situation.machine : undefined,
+    machines: machines.map(({ machine, verdict }) => ({
+      machineId: machine,
+      fits: verdict.kind === 'fits' || verdict.kind === 'replace',
+      rule: verdict.kind,
+      text: verdictText(verdict),
+      verdict,
+    })),
+  }
+}
 
 export const whatIfQuestion = v.union(
   [

@@ -66,8 +66,12 @@ export function object<const Of extends Fields>(fields: Of, message?: string): S
   return Object.assign(decoding as Schema<ObjectOf<Of>>, { toWire })
 }
 
-/** A field of an {@link object} that has another name on the wire. */
-export const withWireName = <Of extends Schema>(wireName: string, schema: Of): Of => ({ ...schema, wireName })
+/** A field of an {@link object} that has another name on the wire, and optionally a description for OpenAPI. */
+export const withWireName = <Of extends Schema>(wireName: string, schema: Of, description?: string): Of => ({
+  ...schema,
+  ...(description !== undefined && withOpenApiDescription(description, schema)),
+  wireName,
+})
 
 /** Adds the description that the OpenAPI document shows. Like `v.pipe`, but decoding skips the extra step. */
 export function withOpenApiDescription<Of extends Schema>(text: string, schema: Of): Schema<v.InferOutput<Of>> {
