@@ -118,11 +118,8 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
     async why(typed, options) {
       const { context, name } = callOf(typed, options)
-      const found = await explainUnit(
-        context,
-        { name, path: name, typed, otherPaths: [] },
-        createMemoryFileReader(new Map()),
-      )
+      const argument = { name, path: name, typed, otherPaths: [] }
+      const found = await explainUnit(context, argument, createMemoryFileReader(new Map()))
       if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionError(found.error)
       return found.value.answer
     },
@@ -189,23 +186,14 @@ async function* stop(call: Call): Operation<FleetOpsEvent> {
 async function* waitFor(call: Call, condition: WaitCondition): Operation<FleetOpsEvent> {
   const { context, name, timeoutMs } = call
   const holds = typeof condition === 'function' ? condition : preconditions[condition]
-  const [late] = yield* pollUnits(context, {
-    names: [name],
-    goal: 'condition',
-    check: (_, status) => ({ isDone: holds(status) }),
-    timeoutMs,
-  })
+  const check = (_: string, status: UnitStatus) => ({ isDone: holds(status) })
+  const [late] = yield* pollUnits(context, { names: [name], goal: 'condition', check, timeoutMs })
   if (late !== undefined) throw timeoutError(late, 'meet the condition')
   if (condition !== 'running') return true
   const unit = await getUnit(call)
   const { options } = unit
-  const starting = {
-    name,
-    options,
-    isGlobal: isGlobal(name, options),
-    source: storedUnitSource(unit),
-    statesBefore: [],
-  }
+  const source = storedUnitSource(unit)
+  const starting = { name, options, isGlobal: isGlobal(name, options), source, statesBefore: [] }
   const wait = { targetState: 'launched', timeoutMs } as const
   return yield* waitForStart(context, [{ ...starting, expectedHash: hashOptions(options) }], wait)
 }

@@ -11,22 +11,17 @@ export type StoreHealth = ReturnType<typeof createStoreHealth>
  */
 export function createStoreHealth(nowMs: () => number, gapMaxMs: number) {
   let healthySinceMs: number | undefined
-  let lastSuccessMs: number | undefined
+  let lastSuccessMs = Number.NEGATIVE_INFINITY
   return {
     succeeded(): void {
       const now = nowMs()
-      if (healthySinceMs === undefined || lastSuccessMs === undefined || now - lastSuccessMs > gapMaxMs) {
-        healthySinceMs = now
-      }
+      if (healthySinceMs === undefined || now - lastSuccessMs > gapMaxMs) healthySinceMs = now
       lastSuccessMs = now
     },
     failed(): void {
       healthySinceMs = undefined
     },
     /** Since when every request to the store has succeeded without a gap; `undefined` during an outage. */
-    healthySinceMs(): number | undefined {
-      const isSilent = lastSuccessMs === undefined || nowMs() - lastSuccessMs > gapMaxMs
-      return isSilent ? undefined : healthySinceMs
-    },
+    healthySinceMs: (): number | undefined => (nowMs() - lastSuccessMs > gapMaxMs ? undefined : healthySinceMs),
   }
 }

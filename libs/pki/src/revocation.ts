@@ -61,10 +61,8 @@ export async function createRevocationList(
   const { revoked = [], lifetimeMs = 7 * dayMs, now = new Date() } = options
   if (!canSignCrls(authority.certificate)) {
     const hint = 'replace it by a new one, as all authorities that etcd-ca made'
-    throw notAllowedError(
-      'this authority may not sign revocation lists: servers go on to accept what was revoked',
-      hint,
-    )
+    const message = 'this authority may not sign revocation lists: servers go on to accept what was revoked'
+    throw notAllowedError(message, hint)
   }
   const template = {
     issuer: authority.certificate.encoded.subject,
@@ -102,10 +100,8 @@ function decodeList(bytes: Buffer): RevocationList {
   )
   const nextUpdate = asn1.findTag(optional, asn1.tags.utcTime, asn1.tags.generalizedTime)
   if (nextUpdate === undefined) throw malformedError('the list does not say until when it is valid')
-  const [entries, extensions] = [
-    asn1.findTag(optional, asn1.tags.sequence),
-    asn1.findTag(optional, asn1.explicitTag(0)),
-  ]
+  const entries = asn1.findTag(optional, asn1.tags.sequence)
+  const extensions = asn1.findTag(optional, asn1.explicitTag(0))
   const { crlNumber = 0n, unknownCritical } = decodeExtensions(
     extensions && asn1.decodeChildren(extensions, asn1.explicitTag(0))[0],
   )

@@ -55,18 +55,8 @@ export type UnitRequirementsSpec = {
  *
  * @throws SchedulerError scheduler/invalid-unit-name
  */
-export function unitFromData(
-  name: string,
-  {
-    machineId,
-    machineOf = [],
-    metadata = {},
-    conflicts = [],
-    replaces = [],
-    global = false,
-  }: UnitRequirementsSpec = {},
-  options: UnitRegistryFields = {},
-): Unit {
+export function unitFromData(name: string, spec: UnitRequirementsSpec = {}, options: UnitRegistryFields = {}): Unit {
+  const { machineId, machineOf = [], metadata = {}, conflicts = [], replaces = [], global = false } = spec
   const allowed = Object.entries(metadata).map(([key, values]) => [key, [values].flat()] as const)
   const requirements = { machineId, machineOf, metadata: new Map(allowed), conflicts, replaces, global }
   return unitOf(name, { hash: '', requirements }, options)

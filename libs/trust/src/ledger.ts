@@ -1,6 +1,6 @@
 /** The CA's record of the certificates that it has issued and the keys that it has revoked. */
 import { type Certificate, computeKeyIdentifier, readCertificate, readCertificateRole } from '@cluster/pki'
-import { isClusterError } from '@cluster/prelude'
+import { getOrCreate, isClusterError } from '@cluster/prelude'
 import { compareByCaAgeThenExpiry } from './machine-trust.ts'
 import type { AuthorityStorage } from './storage.ts'
 
@@ -74,11 +74,8 @@ export const machineIdOf = (certificate: Certificate): string => readCertificate
 const keyIds = new WeakMap<Certificate, string>()
 
 /** The ID of a certificate's key. Cached, because the CA compares the keys of all machines every second. */
-export function subjectKeyIdOf(certificate: Certificate): string {
-  const keyId = keyIds.get(certificate) ?? computeKeyIdentifier(certificate.publicKey)
-  keyIds.set(certificate, keyId)
-  return keyId
-}
+export const subjectKeyIdOf = (certificate: Certificate): string =>
+  getOrCreate(keyIds, certificate, () => computeKeyIdentifier(certificate.publicKey))
 
 /** Another process may have removed a file after the directory was listed. */
 export function ignoreNotFound(error: unknown): undefined {

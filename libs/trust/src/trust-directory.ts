@@ -41,12 +41,8 @@ export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPat
 })
 
 /** The `MachineCredentialStorage` that is backed by these files. */
-export function createFileCredentialStorage({
-  certFile,
-  caFile,
-  crlFile,
-}: TrustDirectoryPaths): MachineCredentialStorage {
-  const paths = { certificate: certFile, authorities: caFile, revoked: crlFile }
+export function createFileCredentialStorage(files: TrustDirectoryPaths): MachineCredentialStorage {
+  const paths = { certificate: files.certFile, authorities: files.caFile, revoked: files.crlFile }
   return {
     read: (part) => readFile(paths[part], 'utf8'),
     write: (part, pem) => writeFileAtomic(paths[part], pem, { mode: 0o644 }),

@@ -15,11 +15,8 @@ const debounceMs = 250
  *
  * @throws the signal's reason on abort
  */
-export async function* watchClusterChanges({
-  fleet,
-  clock = systemClock,
-  signal,
-}: OpsContext): AsyncGenerator<void, never> {
+export async function* watchClusterChanges(context: OpsContext): AsyncGenerator<void, never> {
+  const { fleet, clock = systemClock, signal } = context
   const closing = new AbortController()
   const trigger = createTrigger(clock)
   let stream: 'closed' | 'connecting' | 'synced' | 'unsupported' = 'closed'

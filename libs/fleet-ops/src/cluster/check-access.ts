@@ -32,11 +32,8 @@ export async function checkAccess(
   // While enforcement is off, only users with a client certificate may do everything.
   if (!isOn && !hasToken && !hasPassword) return { isAllowed: true }
   const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
-  const { kind, rule } = decide(
-    { kind: 'user', name: user, roles },
-    isRun ? { ...access, action: 'run' } : access,
-    fleetAccessRules,
-  )
+  const needed: FleetAccess = isRun ? { ...access, action: 'run' } : access
+  const { kind, rule } = decide({ kind: 'user', name: user, roles }, needed, fleetAccessRules)
   return { isAllowed: kind === 'allow', rule }
 }
 

@@ -13,10 +13,7 @@ export type DrainProgress = {
 }
 
 /** Names of the units that are assigned to any of these machines. */
-export const unitsAssignedTo = (
-  { units }: Pick<ClusterSnapshot, 'units'>,
-  machines: ReadonlySet<string>,
-): readonly string[] =>
+export const unitsAssignedTo = ({ units }: ClusterSnapshot, machines: ReadonlySet<string>): readonly string[] =>
   [...units.values()].flatMap(({ name, machineId }) =>
     machineId !== undefined && machines.has(machineId) ? [name] : [],
   )

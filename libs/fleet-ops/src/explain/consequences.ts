@@ -132,11 +132,8 @@ function explained(
   return units.map((unit, index) => {
     if (index >= explainedMax) return { unit, lines: [], reasons: [] }
     const explanation = explain(after, unit)
-    return {
-      unit,
-      lines: explanation.summary.slice(1),
-      reasons: groupPlacementReasons(listPlacementReasons(explanation, sources)),
-    }
+    const reasons = groupPlacementReasons(listPlacementReasons(explanation, sources))
+    return { unit, lines: explanation.summary.slice(1), reasons }
   })
 }
 

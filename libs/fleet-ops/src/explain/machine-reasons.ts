@@ -1,6 +1,7 @@
 /** Groups machines by the reason why they can or cannot run a unit, so that a thousand machines fit in a few lines. */
 
 import type { MachinePlacementVerdict } from '@cluster/fleet-api/browser'
+import { groupBy as groupByKey } from '@cluster/prelude'
 import { type Explanation, verdictText } from '@cluster/scheduler'
 import { createVerdictLineLookup, type FileLine, type UnitSourceLookup } from '../files/unit-source.ts'
 
@@ -56,12 +57,5 @@ type Group<Item> = readonly [Item, ...Item[]]
 
 /** Groups items by key, in order of first appearance. */
 export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): readonly Group<Item>[] {
-  const groups = new Map<string, [Item, ...Item[]]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [item])
-    else group.push(item)
-  }
-  return [...groups.values()]
+  return [...groupByKey(items, keyOf).values()].filter((group): group is [Item, ...Item[]] => group.length > 0)
 }

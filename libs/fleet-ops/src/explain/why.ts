@@ -58,15 +58,8 @@ export function explainStoredUnit(
     const state = toLegacySchedulerState(snapshot)
     const here = explain(state, name, { policy: fleetPolicy })
     const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
-    const { machineId } = unit
-    return {
-      ...answerOf(here),
-      machineId,
-      isSubmitted: true,
-      reasons: listPlacementReasons(here, sources),
-      source,
-      remedies,
-    }
+    const reasons = listPlacementReasons(here, sources)
+    return { ...answerOf(here), machineId: unit.machineId, isSubmitted: true, reasons, source, remedies }
   }
   const { machines, ...words } = told
   const lineOf = createVerdictLineLookup(sources)

@@ -17,10 +17,7 @@ export async function lintQuadletFiles(
   const texts = new Map(asked.map(({ path, text }) => [path, typeof text === 'string' ? text : decodeBytes(text)]))
   const findings: LintFinding[] = []
   for (const folder of new Set([...texts.keys()].map(folderOf))) {
-    const beside = (await readQuadletFolder(files, folder)).map(({ path, text }) => ({
-      path: `${folder}${path}`,
-      text,
-    }))
+    const beside = (await readQuadletFolder(files, folder)).map((file) => ({ ...file, path: folder + file.path }))
     const own = [...texts].filter(([path]) => folderOf(path) === folder).map(([path, text]) => ({ path, text }))
     const { problems } = translateQuadlet([...own, ...beside.filter(({ path }) => !texts.has(path))])
     for (const problem of problems) {

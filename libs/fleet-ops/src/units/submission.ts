@@ -116,11 +116,7 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
   for (const argument of input.units) {
     const unit = choosePath(input.files, argument)
     if (!unit.ok) return { notices, outcome: unit }
-    const existing = input.remote.get(argument.name)
-    const step =
-      existing === undefined
-        ? planCreate(input, unit.value, notices)
-        : planExisting(input, unit.value, existing, notices)
+    const step = planUnit(input, unit.value, notices)
     if (!step.ok) return { notices, outcome: step }
     steps.push(step.value)
   }
@@ -155,13 +151,9 @@ function newCycle(steps: readonly SubmissionStep[]): readonly string[] | undefin
 
 type Step = Result<SubmissionStep, SubmissionError>
 
-function planCreate(
-  input: SubmissionInput,
-  unit: UnitArgument,
-  notices: SubmissionNotice[],
-  kind: 'create' | 'replace' = 'create',
-): Step {
+function planCreate(input: SubmissionInput, unit: UnitArgument, notices: SubmissionNotice[]): Step {
   const { name } = unit
+  const kind = input.remote.has(name) ? 'replace' : 'create'
   const found = findTexts(input, unit, notices)
   if (!found.ok) return found
   const { texts, dropIns } = found.value
@@ -196,13 +188,10 @@ function badUnit({ name, path }: UnitArgument, problem: UnitProblem, texts: read
   return { kind: 'bad-unit', unit: name, path: place?.path ?? path, problem, line }
 }
 
-function planExisting(
-  input: SubmissionInput,
-  unit: UnitArgument,
-  existing: FleetUnit,
-  notices: SubmissionNotice[],
-): Step {
+function planUnit(input: SubmissionInput, unit: UnitArgument, notices: SubmissionNotice[]): Step {
   const { name, path } = unit
+  const existing = input.remote.get(name)
+  if (existing === undefined) return planCreate(input, unit, notices)
   const keep: Step = ok({ kind: 'keep', unit: existing })
   const source = localSource(input.files, unit)
   if (source.kind === 'refused') return err(source.refusal)
@@ -224,7 +213,7 @@ function planExisting(
     notices.push({ kind: 'in-use', unit: name, path, targetState })
     return ok({ kind: 'keep', unit: existing, isRefused: true })
   }
-  return planCreate(input, unit, notices, 'replace')
+  return planCreate(input, unit, notices)
 }
 
 /** A unit's own text, then its drop-ins. */

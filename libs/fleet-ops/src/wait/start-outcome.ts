@@ -80,12 +80,8 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
 /** Whether systemd refused to restart the unit, for example because its new text is invalid, and the old run continues. */
 export function isRestartRefused(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
-  return (
-    isUnitRunning(state) &&
-    reason !== undefined &&
-    job !== undefined &&
-    !['running', 'done', 'skipped'].includes(job.result)
-  )
+  const hasJobFailed = job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
+  return isUnitRunning(state) && reason !== undefined && hasJobFailed
 }
 
 /** A oneshot must stay inactive this long to count as finished: at first the state may predate the start. */

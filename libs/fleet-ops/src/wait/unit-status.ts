@@ -21,12 +21,8 @@ export const isUnitRunning = ({ activeState }: Pick<FleetUnitState, 'activeState
   activeState === 'active' || activeState === 'reloading'
 
 /** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
-export function deriveUnitFailureReason({
-  loadState,
-  activeState,
-  subState,
-  report,
-}: FleetUnitState): UnitFailureReason {
+export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
+  const { loadState, activeState, subState, report } = state
   if (report?.reason !== undefined) return report.reason
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }

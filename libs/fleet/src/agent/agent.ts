@@ -18,7 +18,6 @@ import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
-import type { ReloadTask } from './execute.ts'
 import {
   createManagedUnits,
   isLoadedOrLoadFailed,
@@ -28,7 +27,7 @@ import {
 } from './managed-units.ts'
 import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
-import { type AgentRoundPlan, awaitingMachineOfReason, planAgentRound, type UnitTask } from './round-plan.ts'
+import { type AgentRoundPlan, awaitingMachineOfReason, planAgentRound } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { currentUnitsFromSystemd, type LocalMachineIdentity, targetUnitsForMachine } from './target.ts'
 
@@ -116,8 +115,9 @@ export function createAgent(options: AgentOptions) {
     logRefused(target)
     const wanted = target.units.filter(({ name }) => isActionable(view, name)).map((unit) => withEndedRun(unit, view))
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
+    const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
     const plan = planAgentRound({
-      tasks: planMachine({ units: wanted, isCertain: target.isCertain }, current, policy).filter(isUnitTask),
+      tasks: tasks.filter((task) => task.kind !== 'reload'),
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
@@ -147,5 +147,3 @@ export function createAgent(options: AgentOptions) {
       runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
   }
 }
-
-const isUnitTask = (task: UnitTask | ReloadTask): task is UnitTask => task.kind !== 'reload'

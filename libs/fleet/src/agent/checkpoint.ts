@@ -32,6 +32,8 @@ const checkpointSchema = v.object({
   kept: byUnit,
 })
 
+const storedCheckpointSchema = v.pipe(v.string(), v.parseJson(), checkpointSchema)
+
 export type Checkpoint = Readonly<v.InferOutput<typeof checkpointSchema>>
 
 export type Checkpointer = Awaited<ReturnType<typeof openCheckpointer>>
@@ -55,10 +57,7 @@ export async function openCheckpointer(store: CheckpointStorage, here: MachineAn
   const { machine, bootId } = here
   let record: Checkpoint = { machine, bootId, launched: {}, starting: [], orders: {}, kept: {} }
   try {
-    const { success, output: found } = v.safeParse(
-      v.pipe(v.string(), v.parseJson(), checkpointSchema),
-      await store.read(),
-    )
+    const { success, output: found } = v.safeParse(storedCheckpointSchema, await store.read())
     if (success && found.bootId === bootId) {
       record = found.machine === machine ? found : { ...found, machine, presenceRevision: undefined }
     }

@@ -11,7 +11,7 @@ import { forEachLimited } from '../for-each-limited.ts'
 import type { AgentStep } from './round-plan.ts'
 import { isTriggerUnit } from './unit-dependencies.ts'
 
-export type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
+type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
 
 export type ExecuteOptions = {
   readonly units: UnitManager

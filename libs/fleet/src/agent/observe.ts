@@ -35,10 +35,8 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     const { lifecycle, startJob } = managed.get(name)
     if (lifecycle.kind === 'absent') {
       const hasEnded = hasRunToCompletion(view.units.get(name), here)
-      managed.dispatch(name, {
-        type: 'adopted',
-        lifecycle: lifecycleOfAdoptedUnit(name, runtime, checkpoint, hasEnded),
-      })
+      const adopted = lifecycleOfAdoptedUnit(name, runtime, checkpoint, hasEnded)
+      managed.dispatch(name, { type: 'adopted', lifecycle: adopted })
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
     if (wasTriggerStartRefused(name, runtime)) {

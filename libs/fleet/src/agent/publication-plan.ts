@@ -42,10 +42,8 @@ export const nextAllowedChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }
   busyUntilMs - (changesAtOnce - 1) * changeEveryMs
 
 /** Charges one published state change to the unit's rate limiter, and returns the new `busyUntilMs`. */
-export const rateLimitAfterChange = (
-  { busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished,
-  nowMs: number,
-): number => Math.max(busyUntilMs, nowMs) + changeEveryMs
+export const rateLimitAfterChange = ({ busyUntilMs }: LastPublished, nowMs: number): number =>
+  Math.max(busyUntilMs ?? nowMs, nowMs) + changeEveryMs
 
 export type StatePublishInput = {
   /** The state to publish for each unit. */

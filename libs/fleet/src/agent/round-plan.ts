@@ -12,7 +12,7 @@ import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
 
-export type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
+type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
 /**
  * A task of the agent. `order` is the ID of the operator's start, stop or restart command that it carries out, if any.

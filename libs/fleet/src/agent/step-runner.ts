@@ -38,13 +38,12 @@ export function createStepRunner(options: StepRunnerOptions) {
 
   /** Saves the checkpoint, including the starts and operator commands that are about to be sent to systemd. */
   const writeCheckpoint = (starts: ByUnit = [], orders: ByUnit = []): void => {
-    const all = managed.entries()
-    const launched = all.flatMap(([unit, { lifecycle, refusal }]) =>
-      lifecycle.kind === 'launched' && refusal === undefined ? [[unit, lifecycle.launchedHash] as const] : [],
-    )
-    const taken = all.flatMap(([unit, { takenOrder }]) =>
-      takenOrder === undefined ? [] : [[unit, takenOrder] as const],
-    )
+    const launched = new Map<string, string>()
+    const taken = new Map<string, string>()
+    for (const [unit, { lifecycle, refusal, takenOrder }] of managed.entries()) {
+      if (lifecycle.kind === 'launched' && refusal === undefined) launched.set(unit, lifecycle.launchedHash)
+      if (takenOrder !== undefined) taken.set(unit, takenOrder)
+    }
     checkpointer.update({
       launched: Object.fromEntries([...launched, ...starts]),
       starting: starts.map(([unit]) => unit),

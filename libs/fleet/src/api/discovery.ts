@@ -18,6 +18,11 @@ const method = (id: string, description: string, httpMethod: string, path: strin
   ...rest,
 })
 
+const list = (name: string, path: string, filters: object = {}): JsonValue =>
+  method(`${name}.List`, `Retrieve a page of ${name} objects.`, 'GET', path, {
+    parameters: { nextPageToken: queryParameter, ...filters },
+    response: { $ref: `${name}Page` },
+  })
 const single = { parameters: { unitName }, parameterOrder: ['unitName'] }
 
 /** It describes only the original API; our extensions are in the OpenAPI document. */
@@ -67,20 +72,10 @@ const discoveryDocument: JsonValue = {
     UnitStatePage: entity('UnitStatePage', { states: listOf('UnitState'), nextPageToken: text }),
   },
   resources: {
-    Machines: {
-      methods: {
-        List: method('Machine.List', 'Retrieve a page of Machine objects.', 'GET', 'machines', {
-          parameters: { nextPageToken: queryParameter },
-          response: { $ref: 'MachinePage' },
-        }),
-      },
-    },
+    Machines: { methods: { List: list('Machine', 'machines') } },
     Units: {
       methods: {
-        List: method('Unit.List', 'Retrieve a page of Unit objects.', 'GET', 'units', {
-          parameters: { nextPageToken: queryParameter },
-          response: { $ref: 'UnitPage' },
-        }),
+        List: list('Unit', 'units'),
         Get: method('Unit.Get', 'Retrieve a single Unit object.', 'GET', 'units/{unitName}', {
           ...single,
           response: { $ref: 'Unit' },
@@ -98,10 +93,7 @@ const discoveryDocument: JsonValue = {
           ...single,
           response: { $ref: 'UnitState' },
         }),
-        List: method('UnitState.List', 'Retrieve a page of UnitState objects.', 'GET', 'state', {
-          parameters: { nextPageToken: queryParameter, unitName: queryParameter, machineID: queryParameter },
-          response: { $ref: 'UnitStatePage' },
-        }),
+        List: list('UnitState', 'state', { unitName: queryParameter, machineID: queryParameter }),
       },
     },
   },

@@ -47,14 +47,13 @@ const stateLines = (view: ClusterView, name: string): readonly string[] =>
 
 function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
   const { reason, hasEnded = false } = report ?? {}
+  const ended = `it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`
   const isWrong = reason !== undefined || loadState !== 'loaded' || activeState === 'failed'
   return [
-    ...(isWrong ? [reason?.text ?? `systemd says load=${loadState} active=${activeState} sub=${subState}`] : []),
-    ...(reason?.line === undefined ? [] : [reason.line]),
+    isWrong ? (reason?.text ?? `systemd says load=${loadState} active=${activeState} sub=${subState}`) : undefined,
+    reason?.line,
     ...(reason?.log ?? []).map((line) => `it said: ${line}`),
-    ...(reason?.hint === undefined ? [] : [reason.hint]),
-    ...(hasEnded
-      ? [`it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`]
-      : []),
-  ]
+    reason?.hint,
+    hasEnded ? ended : undefined,
+  ].filter((line) => line !== undefined)
 }

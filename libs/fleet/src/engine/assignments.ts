@@ -12,7 +12,7 @@ import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryChange } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { encodeMachineAssignment } from '../registry/codec.ts'
+import { encodeMachineAssignment, type MachineAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 
@@ -136,10 +136,7 @@ function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): 
   }
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.
   for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
-  return new Map(
-    Array.from(slices, ([id, slice]) => [
-      id,
-      encodeMachineAssignment({ machine: machines.get(id) ?? since, units: slice }),
-    ]),
-  )
+  const encode = (id: string, units: MachineAssignment['units']): string =>
+    encodeMachineAssignment({ machine: machines.get(id) ?? since, units })
+  return new Map(Array.from(slices, ([id, slice]) => [id, encode(id, slice)]))
 }

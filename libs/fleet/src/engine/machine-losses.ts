@@ -6,7 +6,6 @@
  * it is lost after one full TTL with a healthy store, because a live machine registers again within that time. Source:
  * docs/rules/fleet.md trap 5.
  */
-export type MachineLossDetector = ReturnType<typeof createMachineLossDetector>
 
 export type MachineLoss = {
   readonly how: 'expired' | 'deleted'
@@ -18,10 +17,7 @@ export type MachineLoss = {
  * @param ttlMs how long a machine's key lives without being written
  * @param deletedGraceMs how long a machine may take to write a deleted key again
  */
-export function createMachineLossDetector({
-  ttlMs,
-  deletedGraceMs,
-}: Readonly<Record<'ttlMs' | 'deletedGraceMs', number>>) {
+export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: number; deletedGraceMs: number }) {
   const losses = new Map<string, MachineLoss>()
   /**
    * The time from which the expiry or deletion of its key proves a machine lost; `undefined` after a recent store

@@ -38,15 +38,11 @@ export function compileKeyTemplate(prefix: Key, path: string): (...args: readonl
 
 /** Compiles a template below the prefix into a function from a key's segments to the placeholders' values, if it matches. */
 export function compileKeyMatcher(path: string): (segments: readonly string[]) => Record<string, string> | undefined {
-  const variants = [...new Set(variantsOf(path))].map((variant) =>
-    variant
-      .slice(1)
-      .split('/')
-      .map((segment) => {
-        const [literal = '', name] = segment.split(/[{}]/)
-        return { literal, name }
-      }),
-  )
+  const parseSegment = (segment: string) => {
+    const [literal = '', name] = segment.split(/[{}]/)
+    return { literal, name }
+  }
+  const variants = [...new Set(variantsOf(path))].map((variant) => variant.slice(1).split('/').map(parseSegment))
   return (segments) => {
     const pattern = variants.find(
       (variant) =>

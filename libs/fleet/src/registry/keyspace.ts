@@ -33,10 +33,8 @@ export type Keyspace = KeysOf<RegistryKeys & typeof registryDirectories> & {
 
 /** The keys under a prefix. Leading, doubled and trailing slashes of the prefix do not matter. */
 export function createKeyspace(prefixText: string = defaultPrefix): Keyspace {
-  const prefix = `/${prefixText
-    .split('/')
-    .filter((part) => part !== '')
-    .join('/')}`
+  const segments = prefixText.split('/').filter((part) => part !== '')
+  const prefix = `/${segments.join('/')}`
   const root = prefix === '/' ? '/' : `${prefix}/`
   const keys = Object.entries({ ...registryKeys, ...registryDirectories }).map(([name, { path }]) => {
     const keyOf = compileKeyTemplate(prefix, path)

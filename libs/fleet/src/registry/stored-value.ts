@@ -46,6 +46,10 @@ export const isJsonObject = (json: unknown): json is object =>
   typeof json === 'object' && json !== null && !Array.isArray(json)
 
 const entriesOf = (json: unknown): [string, unknown][] => (isJsonObject(json) ? Object.entries(json) : [])
+const mapOf = (json: unknown) => new Map(entriesOf(json))
+
+/** A schema that accepts any value, and converts it with `read`. */
+const lenientSchema = <Value>(read: (json: unknown) => Value) => v.pipe(v.unknown(), v.transform(read))
 
 /**
  * The schema of an object whose field names match in any case, as in fleet; of two such names the later one wins. Any
@@ -68,21 +72,14 @@ export function caseInsensitiveObjectSchema<Entries extends v.ObjectEntries>(ent
 
 /** The schema of an object as a `Map`. Unlike `v.record` it keeps names such as `constructor`. */
 export const objectAsMapSchema = <Value>(value: v.GenericSchema<unknown, Value>) =>
-  v.pipe(
-    v.unknown(),
-    v.transform((json) => new Map(entriesOf(json))),
-    v.map(v.string(), value),
-  )
+  v.pipe(v.unknown(), v.transform(mapOf), v.map(v.string(), value))
 
 /** The schema of a field that counts as absent if it is invalid. */
 export const absentIfInvalid = <Schema extends v.GenericSchema>(schema: Schema) =>
   v.fallback(v.optional(schema), undefined)
 
 /** A field as one sanitized line; `''` if it is not a string. Not `v.fallback`, which is slow for a missing field. */
-export const sanitizedLineSchema = v.pipe(
-  v.unknown(),
-  v.transform((json) => (typeof json === 'string' ? sanitizeLine(json) : '')),
-)
+export const sanitizedLineSchema = lenientSchema((json) => (typeof json === 'string' ? sanitizeLine(json) : ''))
 /** A field as a non-negative safe integer; 0 if it is anything else. */
 export const nonNegativeIntegerSchema = v.fallback(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0)
 /** A field as milliseconds since 1970; 0 if it is outside the range of `Date`. */
@@ -98,24 +95,18 @@ export const sanitizedLinesSchema = (message?: string) =>
   )
 
 /** A field as a record of sanitized lines. Entries that are not strings are dropped. */
-export const metadataSchema = v.pipe(
-  v.unknown(),
-  v.transform((json) => {
-    const lines = entriesOf(json).flatMap(([name, value]) =>
-      typeof value === 'string' ? [[name, value] as const] : [],
-    )
-    return Object.fromEntries(
-      lines.slice(0, entriesMax).map(([name, value]) => [sanitizeLine(name), sanitizeLine(value)]),
-    )
-  }),
-)
+export const metadataSchema = lenientSchema((json) => {
+  const lines = entriesOf(json).flatMap(([name, value]) => (typeof value === 'string' ? [[name, value] as const] : []))
+  return Object.fromEntries(
+    lines.slice(0, entriesMax).map(([name, value]) => [sanitizeLine(name), sanitizeLine(value)]),
+  )
+})
 
 /** A field as a sanitized unit report; `undefined` if it is not one. */
-export const unitReportSchema = v.pipe(
-  v.unknown(),
-  v.transform((json) => (json === undefined ? undefined : decodeAgentUnitReport(json))),
-  v.transform((report) => report && sanitizeReport(report)),
-)
+export const unitReportSchema = lenientSchema((json) => {
+  const report = json === undefined ? undefined : decodeAgentUnitReport(json)
+  return report && sanitizeReport(report)
+})
 
 /** The text as one line of limited length, with visible control characters. */
 export function sanitizeLine(text: string): string {
@@ -123,25 +114,20 @@ export function sanitizeLine(text: string): string {
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-export const sanitizeReport = ({
-  invocation,
-  job,
-  order,
-  hasEnded,
-  reason,
-  start,
-}: AgentUnitReport): AgentUnitReport => ({
-  invocation: lineOf(invocation),
-  job: job && { kind: job.kind, result: sanitizeLine(job.result) },
-  order: order !== undefined && isUnitCommandId(order) ? order : undefined,
-  hasEnded,
-  reason: reason && sanitizeReason(reason),
-  start: start && {
-    status: start.status,
-    outcome: start.outcome,
-    reason: start.reason && sanitizeReason(start.reason),
-  },
-})
+export function sanitizeReport({ invocation, job, order, hasEnded, reason, start }: AgentUnitReport): AgentUnitReport {
+  return {
+    invocation: lineOf(invocation),
+    job: job && { kind: job.kind, result: sanitizeLine(job.result) },
+    order: order !== undefined && isUnitCommandId(order) ? order : undefined,
+    hasEnded,
+    reason: reason && sanitizeReason(reason),
+    start: start && {
+      status: start.status,
+      outcome: start.outcome,
+      reason: start.reason && sanitizeReason(start.reason),
+    },
+  }
+}
 
 const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
   kind: sanitizeLine(reason.kind),

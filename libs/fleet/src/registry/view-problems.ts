@@ -10,10 +10,7 @@ export type InvalidKeyTracker = ReturnType<typeof createInvalidKeyTracker>
 
 export function createInvalidKeyTracker() {
   const problems = createSnapshotMap<Key, InvalidRegistryKey>()
-  let listed: { readonly of: unknown; readonly problems: readonly InvalidRegistryKey[] } = {
-    of: undefined,
-    problems: [],
-  }
+  let listed: { readonly of?: unknown; readonly problems: readonly InvalidRegistryKey[] } = { problems: [] }
   const report = (key: Key, problem: string | undefined): void =>
     problems.set(key, problem === undefined ? undefined : { key, problem })
   return {

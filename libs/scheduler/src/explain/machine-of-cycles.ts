@@ -1,4 +1,5 @@
 /** Finds `MachineOf=` cycles. No unit in one can be placed first (docs/rules/fleet.md trap 40). */
+import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 import { compareText } from '../order.ts'
 
@@ -45,11 +46,7 @@ function withoutEnds(peers: Peers): ReadonlySet<string> {
 function followersIn(peers: Peers): ReadonlyMap<string, readonly string[]> {
   const followers = new Map<string, string[]>()
   for (const [name, list] of peers) {
-    for (const peer of new Set(list)) {
-      const group = followers.get(peer)
-      if (group === undefined) followers.set(peer, [name])
-      else group.push(name)
-    }
+    for (const peer of new Set(list)) getOrCreate(followers, peer, () => []).push(name)
   }
   return followers
 }

@@ -1,5 +1,6 @@
 /** Finds the `[X-Fleet]` line of a unit file that explains why a machine cannot run the unit. */
 
+import { getOrCreate } from '@cluster/prelude'
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
 import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
@@ -24,11 +25,7 @@ export function createDecidingLineFinder(
   textOf: UnitTextLookup,
 ): (unit: string, verdict: PlacementVerdict) => DecidingUnitFileLine | undefined {
   const files = new Map<string, readonly StatedLine[]>()
-  const linesOf = (unit: string): readonly StatedLine[] => {
-    const lines = files.get(unit) ?? statedLines(unit, textOf(unit) ?? '')
-    files.set(unit, lines)
-    return lines
-  }
+  const linesOf = (unit: string) => getOrCreate(files, unit, () => statedLines(unit, textOf(unit) ?? ''))
   return (unit, verdict) => {
     const rule = ruleOf(unit, verdict)
     return rule && linesOf(rule.unit).find(({ states }) => rule.isStatedBy(states))?.at

@@ -1,6 +1,6 @@
 /** What-if analysis: predicts the effect of drained, lost or added machines and of changed units. */
 
-import { assert } from '@cluster/prelude'
+import { assert, getOrCreate } from '@cluster/prelude'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -61,9 +61,7 @@ export function enumerateLossScenarios(
   for (const { id, metadata } of machines) {
     const value = Object.hasOwn(metadata, which.key) ? metadata[which.key] : undefined
     if (value === undefined || (which.value !== undefined && which.value !== value)) continue
-    const group = byValue.get(value) ?? []
-    byValue.set(value, group)
-    group.push(id)
+    getOrCreate(byValue, value, () => []).push(id)
   }
   const sets = [...byValue].sort(([one], [other]) => compareText(one, other)).map(([, ids]) => ids.sort(compareText))
   return { total: sets.length, sets }
@@ -119,9 +117,8 @@ export function findWorstMachineLoss(planner: Planner, which: LossScenarioSelect
 
 function isWorse(one: DryRun, other: DryRun): boolean {
   const unplaced = one.newlyUnplaced.length - other.newlyUnplaced.length
-  if (unplaced !== 0) return unplaced > 0
   const moves = one.moves.length - other.moves.length
-  return moves !== 0 ? moves > 0 : highestLoad(one) > highestLoad(other)
+  return (unplaced || moves || highestLoad(one) - highestLoad(other)) > 0
 }
 
 const highestLoad = ({ loads }: DryRun): number => loads.reduce((most, { after = 0 }) => Math.max(most, after), 0)

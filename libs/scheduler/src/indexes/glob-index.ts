@@ -2,6 +2,7 @@
  * Finds the globs that match a name without trying all of them. Globs without wildcards are looked up directly; the
  * others are grouped by their literal prefix.
  */
+import { getOrCreate } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 
 export type GlobIndex = ReturnType<typeof indexGlobs>
@@ -27,19 +28,14 @@ export function indexGlobs(globs: Iterable<string> = []) {
     known.set(glob, { id, uses: 1 })
     const prefix = literalPrefix(glob)
     if (prefix === undefined) return true
-    const group = byPrefix.get(prefix)
-    const compiled = { id, text: glob, matches: globMatcher(glob) }
-    if (group === undefined) byPrefix.set(prefix, [compiled])
-    else group.push(compiled)
+    getOrCreate(byPrefix, prefix, () => []).push({ id, text: glob, matches: globMatcher(glob) })
     countLength(prefix.length, 1)
     return true
   }
 
   const release = (glob: string): boolean => {
     const found = known.get(glob)
-    if (found === undefined) return false
-    found.uses--
-    if (found.uses > 0) return false
+    if (found === undefined || --found.uses > 0) return false
     known.delete(glob)
     const prefix = literalPrefix(glob)
     if (prefix === undefined) return true

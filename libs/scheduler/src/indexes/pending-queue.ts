@@ -10,8 +10,6 @@ import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 import type { InternedRequirements, MetadataRequirement } from './shape.ts'
 import { createSortedUnitSet, type SortedUnitSet } from './sorted-entries.ts'
 
-export type PendingQueue = ReturnType<typeof createPendingQueue>
-
 type Queue = {
   readonly shape: InternedRequirements
   readonly entries: SortedUnitSet

@@ -70,14 +70,10 @@ export function createRequirementsInterner() {
      */
     release(shape: InternedRequirements): MetadataRequirement | undefined {
       const known = shapes.get(shape.key)
-      if (known === undefined) return undefined
-      known.uses--
-      if (known.uses > 0) return undefined
+      if (known === undefined || --known.uses > 0) return undefined
       shapes.delete(shape.key)
       const shared = metadata.get(known.metadataKey)
-      if (shared === undefined) return undefined
-      shared.uses--
-      if (shared.uses > 0) return undefined
+      if (shared === undefined || --shared.uses > 0) return undefined
       metadata.delete(known.metadataKey)
       return shared.requirement
     },

@@ -1,11 +1,12 @@
 /** All units by name, with the units that name each in `MachineOf=`, and their interned globs and requirements. */
 
+import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
 import { createUnitEntry, type PreparedUnits } from './prepare-units.ts'
-import type { InternedRequirements, MetadataRequirement } from './shape.ts'
+import type { InternedRequirements } from './shape.ts'
 import { createSortedUnitSet } from './sorted-entries.ts'
 
 export type UnitTable = ReturnType<typeof createUnitTable>
@@ -23,14 +24,9 @@ export function createUnitTable(
 
   const follow = (entry: UnitEntry): void => {
     for (const peer of entry.shape.machineOf) {
-      let group = followers.get(peer)
-      if (group === undefined) {
-        group = new Set()
-        followers.set(peer, group)
-        const leader = byName.get(peer)
-        if (leader !== undefined) leader.followers = group
-      }
-      group.add(entry)
+      const group = getOrCreate(followers, peer, () => new Set()).add(entry)
+      const leader = byName.get(peer)
+      if (leader !== undefined) leader.followers = group
     }
   }
   const unfollow = (entry: UnitEntry): void => {
@@ -91,10 +87,7 @@ export function createUnitTable(
     /** Registers the unit's globs. Returns whether any of them is new. */
     acquireGlobs: (unit: Unit): boolean => changeGlobs(unit, globs.acquire),
     /** Releases the interned globs and requirements of a removed unit. */
-    release({ unit, shape }: UnitEntry): {
-      readonly hasGlobsLess: boolean
-      readonly unused?: MetadataRequirement | undefined
-    } {
+    release({ unit, shape }: UnitEntry) {
       const unused = shapes.release(shape)
       return { unused, hasGlobsLess: changeGlobs(unit, globs.release) }
     },

@@ -5,8 +5,6 @@
 import { compareByName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'
 
-export type WorkQueue = ReturnType<typeof createWorkQueue>
-
 export function createWorkQueue() {
   const members = new Set<UnitEntry>()
   /** Units that were added during the current visit. */

@@ -123,11 +123,7 @@ export function verdictsPerMachine(model: ClusterModel, unitName: string): reado
 }
 
 /** The verdict on a unit for the machine that it is already on. */
-export function verdictOnCurrentMachine(
-  model: ClusterModel,
-  entry: UnitEntry,
-  machine: MachineEntry,
-): PlacementVerdict {
+export const verdictOnCurrentMachine: Rule<PlacementVerdict> = (model, entry, machine) => {
   const unmet = unmetRequirement(model, entry, machine)
   if (unmet !== undefined) return unmet
   const other = evictingConflict(model, entry, machine)
@@ -174,11 +170,7 @@ export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { u
 }
 
 /** The first unit in `MachineOf=` that is not on the machine. */
-export function findMissingMachineOfPeer(
-  model: ClusterModel,
-  entry: UnitEntry,
-  { units }: MachineEntry,
-): string | undefined {
+export const findMissingMachineOfPeer: Rule<string | undefined> = (model, entry, { units }) => {
   for (const name of entry.shape.machineOf) {
     const peer = model.units.byName(name)
     if (peer === undefined || !units.has(peer)) return name
