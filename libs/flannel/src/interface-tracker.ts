@@ -7,14 +7,6 @@ import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
 import type { NetworkContext } from './membership.ts'
 
-export type InterfaceTracker = {
-  readonly external: () => ExternalInterface
-  /** Compares the interface with the observed kernel state, and schedules a new search if they differ. */
-  readonly look: (state: NetworkState) => void
-  /** Looks up the external interface again whenever `look` has detected a change, until the signal aborts. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
-
 type ExternalFollowerOptions = Pick<NetworkContext, 'findExternal' | 'clock'> & {
   readonly first: ExternalInterface
   /** Throws if the overlay cannot use the new interface; the previous one then stays in use. */
@@ -25,7 +17,7 @@ type ExternalFollowerOptions = Pick<NetworkContext, 'findExternal' | 'clock'> & 
   readonly events: Pick<FlannelEvents, 'externalChanged' | 'externalMissing'>
 }
 
-export function createInterfaceTracker(options: ExternalFollowerOptions): InterfaceTracker {
+export function createInterfaceTracker(options: ExternalFollowerOptions) {
   const { first, findExternal, check, onChange, intervalMs, clock, events } = options
   const trigger = createTrigger(clock)
   let external = first
@@ -44,7 +36,8 @@ export function createInterfaceTracker(options: ExternalFollowerOptions): Interf
 
   return {
     external: () => external,
-    look({ links, addresses }) {
+    /** Compares the interface with the observed kernel state, and schedules a new search if they differ. */
+    look({ links, addresses }: NetworkState) {
       const link = links.find(({ name }) => name === external.device)
       const hasAddress = addresses.some(
         ({ device, address }) => device === external.device && address.split('/')[0] === external.interfaceAddress,
@@ -53,7 +46,8 @@ export function createInterfaceTracker(options: ExternalFollowerOptions): Interf
       isStale = true
       trigger.notify()
     },
-    async run(signal) {
+    /** Looks up the external interface again whenever `look` has detected a change, until the signal aborts. */
+    async run(signal: AbortSignal) {
       while (!signal.aborted) {
         await trigger.wait(intervalMs, signal)
         if (!isStale || signal.aborted) continue

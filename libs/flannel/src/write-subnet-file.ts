@@ -6,16 +6,14 @@ import type { SubnetFile } from './subnet-file.ts'
 /** The datagram size that every IPv4 host must accept (RFC 791). */
 const mtuSmall = 576
 
-/** Writes the subnet file with this MTU. Errors of the `SubnetFile` port are passed on. */
-export type SubnetFileWriter = (mtu: number, signal: AbortSignal) => Promise<void>
-
+/** The returned function writes the subnet file with a given MTU. Errors of the `SubnetFile` port are passed on. */
 export function createSubnetFileWriter(
   file: Pick<SubnetFile, 'write'>,
   lease: { readonly network: Net4; readonly subnet: Net4; readonly ipMasq: boolean },
   events: Pick<FlannelEvents, 'mtuSmall' | 'subnetFileWritten'>,
-): SubnetFileWriter {
+) {
   let written: string | undefined
-  return async (mtu, signal) => {
+  return async (mtu: number, signal: AbortSignal) => {
     const text = renderSubnetEnv({ ...lease, mtu })
     if (text === written) return
     await file.write(text, signal)

@@ -1,6 +1,6 @@
 /** Supervises the udp tunnel: if it fails, reopens it with the same peers. */
 
-import type { UdpTunnel, UdpTunnelCounters } from '@cluster/linux-net/state'
+import type { UdpTunnel } from '@cluster/linux-net/state'
 import { backoffMs, isClusterError, jitteredBackoffMs } from '@cluster/prelude'
 import { formatIp4, type Net4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
@@ -8,17 +8,6 @@ import type { ExternalInterface } from '../external.ts'
 import { Listeners } from '../listeners.ts'
 import type { JoinedNetworkContext } from '../membership.ts'
 import type { Peer } from './backend.ts'
-
-export type UdpTunnelSupervisor = AsyncDisposable & {
-  /** The name of the TUN device; `undefined` while the tunnel is closed. */
-  readonly device: () => string | undefined
-  readonly setPeers: (peers: readonly Peer[]) => void
-  readonly counters: () => UdpTunnelCounters | undefined
-  /** Reopens the tunnel on another local address. */
-  readonly rebind: (address: string) => void
-  /** Reopens the tunnel after each failure, until the signal aborts. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
 
 const backoff = { initialMs: 200, maxMs: 10_000 }
 
@@ -33,7 +22,7 @@ export async function openUdpTunnelSupervisor(
   own: Net4,
   { interfaceAddress }: ExternalInterface,
   onChange: () => void,
-): Promise<UdpTunnelSupervisor | undefined> {
+) {
   if (port === undefined) return undefined
   if (openUdpTunnel === undefined) {
     const hint = 'set Backend.Type to vxlan or host-gw'
@@ -72,20 +61,23 @@ export async function openUdpTunnelSupervisor(
   }
 
   return {
+    /** The name of the TUN device; `undefined` while the tunnel is closed. */
     device: () => tunnel?.device,
-    setPeers(next) {
+    setPeers(next: readonly Peer[]) {
       if (next === peers) return
       peers = next
       tunnel?.setPeers(next)
     },
     counters: () => tunnel?.counters(),
-    rebind(next) {
+    /** Reopens the tunnel on another local address. */
+    rebind(next: string) {
       if (next === bind.address) return
       bind = { ...bind, address: next }
       closing.abort()
       closing = new AbortController()
     },
-    async run(signal) {
+    /** Reopens the tunnel after each failure, until the signal aborts. */
+    async run(signal: AbortSignal) {
       while (!signal.aborted) {
         if (tunnel === undefined) {
           await reopen(signal)

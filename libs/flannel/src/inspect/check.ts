@@ -129,13 +129,9 @@ function checkRoute(overlay: OverlaySnapshot, { lease, peer }: AcceptedPeer): Fi
   if (way === undefined) return broken(`no route to ${peer.subnet}; expected ${formatRoute(wanted)}`, comesBack)
   const isWanted =
     way.destination === wanted.destination && way.gateway === wanted.gateway && way.device === wanted.device
-  if (way.type !== undefined) {
-    return broken(
-      `${formatRoute(way)}; expected ${formatRoute(wanted)}`,
-      `remove it: ip route delete ${formatRoute(way)}`,
-    )
-  }
-  if (!isWanted) return broken(`${formatRoute(way)}; expected ${formatRoute(wanted)}`, comesBack)
+  const mismatch = `${formatRoute(way)}; expected ${formatRoute(wanted)}`
+  if (way.type !== undefined) return broken(mismatch, `remove it: ip route delete ${formatRoute(way)}`)
+  if (!isWanted) return broken(mismatch, comesBack)
   const longer = overlay.observed.routes.find((route) => {
     const inner = parseNet4(route.destination)
     return inner !== undefined && inner.length > net.length && net4Contains(net, inner.ip)

@@ -4,8 +4,9 @@ import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix, type NetworkConfig, parseIp4 } from '@cluster/subnet'
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
+import type { ExternalInterface } from '../external.ts'
 import { createKeyspace } from '../leases/keyspace.ts'
-import { type CachedLease, createLeaseCache } from '../leases/lease-cache.ts'
+import { createLeaseCache } from '../leases/lease-cache.ts'
 import type { FlannelOptions } from '../options.ts'
 import { readPreviousSubnetEnv } from '../previous-run.ts'
 import { createMemorySubnetFile } from '../subnet-file.ts'
@@ -45,11 +46,10 @@ export function requireConfig({ finding, keyspace }: StoredNetworkSnapshot): Net
   })
 }
 
-/** The lease of the machine with this public address. */
-export function findLeaseByPublicIp(
-  { leaseCache }: StoredNetworkSnapshot,
-  publicIpText: string,
-): CachedLease | undefined {
-  const publicIp = parseIp4(publicIpText)
-  return [...leaseCache.leases.values()].find(({ attributes }) => attributes.publicIp === publicIp)
+/** The lease of the machine with this external interface; `undefined` if it has none, or one without an IPv4 subnet. */
+export function findOwnLease({ leaseCache }: StoredNetworkSnapshot, external: ExternalInterface) {
+  const publicIp = parseIp4(external.publicIp)
+  const lease = [...leaseCache.leases.values()].find(({ attributes }) => attributes.publicIp === publicIp)
+  const own = lease?.subnet.v4
+  return lease && own && { lease, external, own, ownKey: lease.key, data: lease.attributes.backendData }
 }

@@ -13,7 +13,7 @@ import { previousNetworkCidrs, shouldAdoptRoutes } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
 import type { OverlaySnapshot } from './overlay.ts'
 import {
-  findLeaseByPublicIp,
+  findOwnLease,
   type ReadOverlayOptions,
   readNetworkFromStore,
   requireConfig,
@@ -30,19 +30,11 @@ export async function readOverlay(options: ReadOverlayOptions, signal: AbortSign
   const external = validateInterface(found)
   // Report a missing configuration before a missing lease.
   requireConfig(reading)
-  const lease = findLeaseByPublicIp(reading, external.publicIp)
-  const own = lease?.subnet.v4
-  if (lease === undefined || own === undefined) {
-    throw new FlannelError('flannel/not-running', `no lease belongs to ${external.publicIp}`, {
-      hint: 'start flanneld on this machine, or name its public address with --public-ip',
-    })
-  }
-  return observeOverlay(
-    options,
-    reading,
-    { external, own, ownKey: lease.key, data: lease.attributes.backendData },
-    signal,
-  )
+  const local = findOwnLease(reading, external)
+  if (local !== undefined) return observeOverlay(options, reading, local, signal)
+  throw new FlannelError('flannel/not-running', `no lease belongs to ${external.publicIp}`, {
+    hint: 'start flanneld on this machine, or name its public address with --public-ip',
+  })
 }
 
 /** This machine's external interface and its actual or proposed subnet. */
@@ -89,15 +81,8 @@ export async function observeOverlay(
   const mac = typeof published === 'string' ? published.toLowerCase() : existing
   const local: LeaseEvaluationContext = { backend, network, ownKey, own, external, device, mac, devices }
   const topology = extractLocalTopology(observed, local, storeAddresses?.() ?? [])
-  const decisions = [...leaseCache.leases.values()].flatMap(
-    (candidate) => evaluateLease(candidate, local, topology) ?? [],
-  )
+  const evaluated = [...leaseCache.leases.values()].flatMap((lease) => evaluateLease(lease, local, topology) ?? [])
+  const decisions = resolveLeaseConflicts(evaluated)
   const wanted = { network: networkText, subnet: formatNet4(own), masquerade, forward }
-  return {
-    local,
-    decisions: resolveLeaseConflicts(decisions),
-    ownership,
-    observed,
-    filter: { wanted, observed: filter },
-  }
+  return { local, decisions, ownership, observed, filter: { wanted, observed: filter } }
 }

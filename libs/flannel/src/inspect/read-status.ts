@@ -8,7 +8,7 @@ import type { ExternalInterface } from '../external.ts'
 import { expiresInSeconds } from '../leases/lease-cache.ts'
 import { planKernelChanges } from './overlay.ts'
 import {
-  findLeaseByPublicIp,
+  findOwnLease,
   type ReadOverlayOptions,
   readNetworkFromStore,
   requireConfig,
@@ -69,13 +69,11 @@ async function machineFields(
   signal: AbortSignal,
 ): Promise<Partial<FlannelStatus> & Pick<FlannelStatus, 'problems'>> {
   const { keyspace, atMs } = reading
-  const { publicIp } = external
   const link = externalInterfaceStatus(external, createBackend(requireConfig(reading)))
-  const lease = findLeaseByPublicIp(reading, publicIp)
-  const own = lease?.subnet.v4
-  if (lease === undefined || own === undefined) return { ...link, problems: [`no lease belongs to ${publicIp}`] }
-  const data = lease.attributes.backendData
-  const overlay = await observeOverlay(options, reading, { external, own, ownKey: lease.key, data }, signal)
+  const local = findOwnLease(reading, external)
+  if (local === undefined) return { ...link, problems: [`no lease belongs to ${external.publicIp}`] }
+  const { lease, own } = local
+  const overlay = await observeOverlay(options, reading, local, signal)
   const changes = planKernelChanges(overlay).lines.length
   const present = overlay.observed.links.find(({ name }) => name === overlay.local.device)
   return {

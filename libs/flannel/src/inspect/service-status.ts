@@ -1,11 +1,12 @@
 /** The status of a running service. Pure. */
 
+import { groupBy } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
 import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import type { JoinResult } from '../join-network.ts'
 import type { LeaseService } from '../lease-service.ts'
-import { expiresInSeconds, type InvalidLeaseKey, type LeaseCache } from '../leases/lease-cache.ts'
+import { expiresInSeconds, type LeaseCache } from '../leases/lease-cache.ts'
 import type { NetworkWatchCache } from '../leases/network-view.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
 import type { FlannelPhase, FlannelStatus, PeerStatus } from './status.ts'
@@ -52,14 +53,11 @@ const contestedLease = 'another machine has the same public address and writes o
 
 /** Describes the invalid lease keys: one example of each fault, with a count of the others. */
 export function describeInvalidLeaseKeys({ junk }: Pick<LeaseCache, 'junk'>): readonly string[] {
-  const kinds = new Map<string, { readonly first: InvalidLeaseKey; readonly more: number }>()
-  for (const one of junk.values()) {
-    const { first, more } = kinds.get(one.fault) ?? { first: one, more: -1 }
-    kinds.set(one.fault, { first, more: more + 1 })
-  }
-  return [...kinds.values()].map(({ first: { keyText, reason }, more }) =>
-    more === 0 ? `${keyText} is ignored: ${reason}` : `${keyText} and ${more} more like it are ignored: ${reason}`,
-  )
+  const byFault = groupBy(junk.values(), ({ fault }) => fault)
+  return [...byFault.values()].flatMap(([first, ...others]) => {
+    const subject = others.length === 0 ? 'is' : `and ${others.length} more like it are`
+    return first === undefined ? [] : [`${first.keyText} ${subject} ignored: ${first.reason}`]
+  })
 }
 
 function serviceFields({ holder, tunnel, local }: LeaseService, nowMs: number): Partial<FlannelStatus> {

@@ -3,24 +3,16 @@ import type { KernelPacketFilter, OverlayFirewallConfig } from '@cluster/linux-n
 import { describeError } from '@cluster/prelude'
 import type { FlannelEvents } from '../events.ts'
 
-export type FirewallReconciler = {
-  /** Checks the rules and corrects them. Never throws. */
-  readonly sync: (signal: AbortSignal) => Promise<void>
-  /** Removes the rules of networks that this machine has left. */
-  readonly removeFormer: (networks: readonly string[], signal: AbortSignal) => Promise<void>
-  /** The error of the last sync, if it failed. */
-  readonly problem: () => string | undefined
-}
-
 export function createFirewallReconciler(
   filter: Pick<KernelPacketFilter, 'sync' | 'remove'>,
   wanted: OverlayFirewallConfig,
   events: Pick<FlannelEvents, 'filterSet' | 'filterFailed'>,
-): FirewallReconciler {
+) {
   let problem: string | undefined
   let why: 'start' | 'repair' = 'start'
   return {
-    async sync(signal) {
+    /** Checks the rules and corrects them. Never throws. */
+    async sync(signal: AbortSignal) {
       try {
         const differences = await filter.sync(wanted, signal)
         if (differences.length > 0) events.filterSet({ why })
@@ -34,13 +26,15 @@ export function createFirewallReconciler(
         why = 'start'
       }
     },
-    async removeFormer(networks, signal) {
+    /** Removes the rules of networks that this machine has left. */
+    async removeFormer(networks: readonly string[], signal: AbortSignal) {
       for (const network of networks) {
         await filter.remove(network, signal).catch((error: unknown) => {
           if (!signal.aborted) events.filterFailed(error)
         })
       }
     },
+    /** The error of the last sync, if it failed. */
     problem: () => problem,
   }
 }

@@ -28,22 +28,7 @@ type KernelReconcilerOptions = NetworkContext & {
   readonly onObserved: (state: NetworkState) => void
 }
 
-export type KernelReconciler = {
-  /** Signals that the desired state has changed. */
-  readonly notify: () => void
-  readonly run: (signal: AbortSignal) => Promise<void>
-  /**
-   * Resolves with `true` once devices, addresses and peers are in the kernel. A peer that the kernel rejects delays
-   * this by one retry at most. `false` on abort.
-   */
-  readonly programmed: (signal: AbortSignal) => Promise<boolean>
-  /** Whether the devices and addresses were in place after the last round. */
-  readonly isSound: () => boolean
-  readonly lastLookMs: () => number | undefined
-  readonly repairs: () => number
-  /** Describes the commands that the kernel rejects, and the changes that the diff refuses to make. */
-  readonly failures: () => readonly string[]
-}
+export type KernelReconciler = ReturnType<typeof createKernelReconciler>
 
 /** Debounces outside changes, which come in bursts. */
 const settleMs = 200
@@ -53,7 +38,7 @@ const repairsShownMax = 10
 /** The maximum number of rejected commands logged in a round. Without CAP_NET_ADMIN the kernel rejects thousands. */
 const refusalsToldMax = 10
 
-export function createKernelReconciler(options: KernelReconcilerOptions): KernelReconciler {
+export function createKernelReconciler(options: KernelReconcilerOptions) {
   const { kernel, ownership, desired, onObserved, clock, events } = options
   const { lookIntervalMs } = options.settings
   const trigger = createTrigger(clock)
@@ -156,11 +141,12 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
   }
 
   return {
+    /** Signals that the desired state has changed. */
     notify() {
       isDirty = true
       trigger.notify()
     },
-    async run(signal) {
+    async run(signal: AbortSignal) {
       const watching = watchKernel(signal)
       while (!signal.aborted) {
         try {
@@ -180,13 +166,19 @@ export function createKernelReconciler(options: KernelReconcilerOptions): Kernel
       }
       await watching
     },
-    async programmed(signal) {
+    /**
+     * Resolves with `true` once devices, addresses and peers are in the kernel. A peer that the kernel rejects delays
+     * this by one retry at most. `false` on abort.
+     */
+    async programmed(signal: AbortSignal) {
       if (!isProgrammed) await firstProgrammed.next(signal)
       return isProgrammed
     },
+    /** Whether the devices and addresses were in place after the last round. */
     isSound: () => isSound,
     lastLookMs: () => lastLookMs,
     repairs: () => repairs,
+    /** Describes the commands that the kernel rejects, and the changes that the diff refuses to make. */
     failures: () => [...failures].map(([command, reason]) => `${command}: ${reason}`),
   }
 }

@@ -20,21 +20,6 @@ import {
 import type { JoinedNetworkContext } from '../membership.ts'
 import { acquireLease, type HeldLease, readMonotonicAndWallTime } from './acquire-lease.ts'
 
-export type LeaseRenewer = {
-  readonly lease: () => HeldLease
-  /** Seconds until the next lease renewal; absent for a reservation (a lease without a TTL). */
-  readonly renewsInSeconds: () => number | undefined
-  /** Publishes new attributes, such as a changed public address. */
-  readonly update: (attributes: LeaseAttributes) => void
-  /**
-   * Whether another etcd client has overwritten our lease without claiming it for a different machine. This happens
-   * when two machines have the same public IP.
-   */
-  readonly isContested: () => boolean
-  /** Runs until the signal aborts or another machine takes the lease. */
-  readonly run: (signal: AbortSignal) => Promise<'stopped' | 'taken'>
-}
-
 const backoff = { initialMs: 1000, maxMs: 60_000 }
 /**
  * The minimum interval between restores of an overwritten lease. Two machines with the same address would otherwise
@@ -58,7 +43,7 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease): LeaseRenewer {
+export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease) {
   const { kv, view, config, clock, random, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
@@ -165,15 +150,22 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
 
   return {
     lease: () => lease,
+    /**
+     * Whether another etcd client has overwritten our lease without claiming it for a different machine. This happens
+     * when two machines have the same public IP.
+     */
     isContested: () => isContested,
+    /** Seconds until the next lease renewal; absent for a reservation (a lease without a TTL). */
     renewsInSeconds: () =>
       renewAtMs === Number.POSITIVE_INFINITY ? undefined : (renewAtMs - clock.monotonicMs()) / 1000,
-    update(attributes) {
+    /** Publishes new attributes, such as a changed public address. */
+    update(attributes: LeaseAttributes) {
       if (encodeLeaseAttributes(attributes) === encodeLeaseAttributes(wanted)) return
       wanted = attributes
       trigger.notify()
     },
-    async run(signal) {
+    /** Runs until the signal aborts or another machine takes the lease. */
+    async run(signal: AbortSignal): Promise<'stopped' | 'taken'> {
       const forget = view.changes.add(({ resync }) => look(resync))
       try {
         while (!signal.aborted) {

@@ -8,7 +8,7 @@ import type { FlannelEvents } from '../events.ts'
 import { Listeners } from '../listeners.ts'
 import type { FlannelDependencies } from '../options.ts'
 import type { Keyspace } from './keyspace.ts'
-import { createLeaseCache, type LeaseCache } from './lease-cache.ts'
+import { createLeaseCache } from './lease-cache.ts'
 
 /** Which parts of the cached network configuration and leases a watch update changed. */
 export type NetworkCacheChange = {
@@ -19,26 +19,7 @@ export type NetworkCacheChange = {
   readonly resync: boolean
 }
 
-export type NetworkWatchCache = {
-  readonly leaseCache: LeaseCache
-  /** Whether the store was ever read. */
-  readonly isKnown: () => boolean
-  readonly configText: () => string | undefined
-  readonly revision: () => number
-  /** The raw entry at a key, even if it is not a valid lease. */
-  readonly entry: (key: Key) => KvEntry | undefined
-  readonly unreachableSinceMs: () => number | undefined
-  /** Emits an event whenever the cached configuration and leases are updated from the store. */
-  readonly changes: Listeners<NetworkCacheChange>
-
-  /**
-   * Restarts the read and the watch. Call it when this machine's address changes: the old connection is dead, and would
-   * take seconds to time out.
-   */
-  readonly reconnect: () => void
-  /** Follows the store until the signal fires. */
-  readonly run: (signal: AbortSignal) => Promise<void>
-}
+export type NetworkWatchCache = ReturnType<typeof createNetworkWatchCache>
 
 type ViewContext = Pick<FlannelDependencies, 'kv' | 'clock' | 'random' | 'log'> & {
   keyspace: Keyspace
@@ -46,7 +27,7 @@ type ViewContext = Pick<FlannelDependencies, 'kv' | 'clock' | 'random' | 'log'> 
 }
 
 /** Creates the cache of a network's configuration and leases. It is empty until `run` has read the store. */
-export function createNetworkWatchCache(context: ViewContext): NetworkWatchCache {
+export function createNetworkWatchCache(context: ViewContext) {
   const { kv, keyspace, clock, random, log, events } = context
   const leaseCache = createLeaseCache(keyspace.subnets)
   const changes = new Listeners<NetworkCacheChange>()
@@ -58,14 +39,22 @@ export function createNetworkWatchCache(context: ViewContext): NetworkWatchCache
 
   return {
     leaseCache,
+    /** Whether the store was ever read. */
     isKnown: () => entries !== undefined,
     configText: () => configText,
     revision: () => revision,
-    entry: (key) => entries?.get(key),
+    /** The raw entry at a key, even if it is not a valid lease. */
+    entry: (key: Key) => entries?.get(key),
     unreachableSinceMs: () => unreachableSinceMs,
+    /** Emits an event whenever the cached configuration and leases are updated from the store. */
     changes,
+    /**
+     * Restarts the read and the watch. Call it when this machine's address changes: the old connection is dead, and
+     * would take seconds to time out.
+     */
     reconnect: () => cut.abort(),
-    async run(signal) {
+    /** Follows the store until the signal fires. */
+    async run(signal: AbortSignal) {
       while (!signal.aborted) {
         cut = new AbortController()
         await followUntil(AbortSignal.any([signal, cut.signal]), signal)

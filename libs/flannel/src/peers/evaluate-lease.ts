@@ -45,16 +45,12 @@ export type LeaseRejectionCause =
 /** The decision about another machine's lease. */
 export type PeerDecision =
   | { readonly kind: 'peer'; readonly lease: CachedLease; readonly peer: Peer }
-  /** The lease is harmless, but this backend cannot reach its machine. */
   | {
-      readonly kind: 'ignored'
-      readonly lease: CachedLease
-      readonly cause: LeaseRejectionCause
-      readonly reason: string
-    }
-  /** The lease is invalid, or its route would be harmful. */
-  | {
-      readonly kind: 'refused'
+      /**
+       * `ignored`: the lease is harmless, but this backend cannot reach its machine. `refused`: the lease is invalid,
+       * or its route would be harmful.
+       */
+      readonly kind: 'ignored' | 'refused'
       readonly lease: CachedLease
       readonly cause: LeaseRejectionCause
       readonly reason: string
@@ -137,12 +133,7 @@ export function evaluateLease(
   const { network, own, external, backend } = local
   const { attributes, publicIpText } = lease
   const net = lease.subnet.v4
-  const refused = (cause: LeaseRejectionCause, reason: string): PeerDecision => ({
-    kind: 'refused',
-    lease,
-    cause,
-    reason,
-  })
+  const refused = (cause: LeaseRejectionCause, reason: string) => ({ kind: 'refused', lease, cause, reason }) as const
 
   if (net === undefined) return { kind: 'ignored', lease, cause: 'no-ipv4', reason: 'it has no IPv4 subnet' }
   if (attributes.publicIp === unsetIp4) return refused('no-owner', 'it names no owner')

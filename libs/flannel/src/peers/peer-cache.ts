@@ -17,26 +17,12 @@ import {
 } from './evaluate-lease.ts'
 import { resolveLeaseConflicts } from './resolve-conflicts.ts'
 
-export type PeerCache = {
-  readonly decisions: () => readonly PeerDecision[]
-  /** The machines that packets can be sent to; the same list as long as nothing changed. */
-  readonly peers: () => readonly Peer[]
-  /** Checks the leases that have changed. */
-  readonly read: (leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext) => void
-  /** The kernel objects affected by changes since the last call; `undefined` means all. */
-  readonly takeScope: () => IncrementalDiffScope | undefined
-  /**
-   * Updates the local routes and addresses that leases are validated against. Cached results stay if nothing changed.
-   */
-  readonly look: (topology: LocalTopology) => void
-  /** Discards all cached lease validations, after a change of the local interface or device. */
-  readonly invalidate: () => void
-}
+export type PeerCache = ReturnType<typeof createPeerCache>
 
 export function createPeerCache(
   { network, backend }: Pick<LeaseEvaluationContext, 'network' | 'backend'>,
   events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
-): PeerCache {
+) {
   let topology = extractLocalTopology(emptyState, { network, devices: new Set() }, [])
   /** The last evaluation of each lease, by lease key. */
   const evaluated = new Map<string, { readonly lease: CachedLease; readonly decision: PeerDecision | undefined }>()
@@ -109,8 +95,10 @@ export function createPeerCache(
 
   return {
     decisions: () => decisions,
+    /** The machines that packets can be sent to; the same list as long as nothing changed. */
     peers: () => peers,
-    read(leases, local) {
+    /** Checks the leases that have changed. */
+    read(leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext) {
       if (!evaluateChanges(leases, local)) return
       const all: PeerDecision[] = []
       for (const { decision } of evaluated.values()) if (decision !== undefined) all.push(decision)
@@ -120,16 +108,21 @@ export function createPeerCache(
       peers = acceptedPeers(decisions)
       events.peers({ usable: peers.length, known: decisions.length })
     },
+    /** The kernel objects affected by changes since the last call; `undefined` means all. */
     takeScope() {
       const taken = scope
       scope = emptyDiffScope()
       return taken
     },
-    look(next) {
+    /**
+     * Updates the local routes and addresses that leases are validated against. Cached results stay if nothing changed.
+     */
+    look(next: LocalTopology) {
       const isSame = next.fingerprint === topology.fingerprint
       topology = next
       if (!isSame) invalidate()
     },
+    /** Discards all cached lease validations, after a change of the local interface or device. */
     invalidate,
   }
 }

@@ -2,6 +2,7 @@
  * Resolves conflicts between leases that claim the same subnet or MAC address. The older lease wins, so a new lease
  * cannot hijack a machine's traffic. Pure.
  */
+import { getOrCreate } from '@cluster/prelude'
 import type { Net4 } from '@cluster/subnet'
 import type { PeerDecision } from './evaluate-lease.ts'
 
@@ -54,12 +55,7 @@ function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) 
       if (rival !== undefined) return rival
       bySubnet.set(prefixOf(net, net.length), claim)
       if (peer.mac !== undefined) byMac.set(peer.mac, claim)
-      for (const length of wider) {
-        const key = prefixOf(net, length)
-        const there = inside.get(key)
-        if (there === undefined) inside.set(key, [claim])
-        else there.push(claim)
-      }
+      for (const length of wider) getOrCreate(inside, prefixOf(net, length), () => []).push(claim)
       return undefined
     },
   }
