@@ -8,17 +8,7 @@ import { KvClientError } from './errors.ts'
 /** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash. */
 export type Endpoint = string
 
-export type Endpoints = {
-  readonly all: readonly Endpoint[]
-  /** Replaces the list of endpoints. */
-  readonly replace: (endpoints: readonly Endpoint[]) => void
-  /** All endpoints, in the order in which to try them. */
-  readonly inOrder: () => readonly Endpoint[]
-  readonly succeeded: (endpoint: Endpoint) => void
-  readonly failed: (endpoint: Endpoint) => void
-  /** The monotonic time of the endpoint's last successful response. */
-  readonly answeredAtMs: (endpoint: Endpoint) => number
-}
+export type Endpoints = ReturnType<typeof createEndpoints>
 
 const backoff = { initialMs: 200, maxMs: 10_000 }
 
@@ -26,7 +16,7 @@ const backoff = { initialMs: 200, maxMs: 10_000 }
  * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
  * @throws KvClientError `kv-client/invalid-endpoint`
  */
-export function createEndpoints(urls: readonly string[], clock: Clock, random: Random): Endpoints {
+export function createEndpoints(urls: readonly string[], clock: Clock, random: Random) {
   let all = [...new Set(urls.map(parseEndpoint))]
   if (all.length === 0) throw invalidEndpoint('no endpoint of the store was given')
   const resting = new Map<Endpoint, { readonly failures: number; readonly untilMs: number }>()
@@ -35,26 +25,29 @@ export function createEndpoints(urls: readonly string[], clock: Clock, random: R
   let preferred = all[first]
 
   return {
-    get all() {
+    get all(): readonly Endpoint[] {
       return all
     },
-    replace: (next) => {
+    /** Replaces the list of endpoints. */
+    replace: (next: readonly Endpoint[]) => {
       all = [...new Set(next)]
     },
-    inOrder: () => {
+    /** All endpoints, in the order in which to try them. */
+    inOrder: (): readonly Endpoint[] => {
       const nowMs = clock.monotonicMs()
       const turned = [...all.slice(first), ...all.slice(0, first)]
       const restOf = (endpoint: Endpoint): number => Math.max(0, (resting.get(endpoint)?.untilMs ?? 0) - nowMs)
       const rank = (endpoint: Endpoint): number => (endpoint === preferred ? 0 : 1)
       return turned.sort((left, right) => restOf(left) - restOf(right) || rank(left) - rank(right))
     },
-    succeeded: (endpoint) => {
+    succeeded: (endpoint: Endpoint) => {
       resting.delete(endpoint)
       answered.set(endpoint, clock.monotonicMs())
       preferred = endpoint
     },
-    answeredAtMs: (endpoint) => answered.get(endpoint) ?? Number.NEGATIVE_INFINITY,
-    failed: (endpoint) => {
+    /** The monotonic time of the endpoint's last successful response. */
+    answeredAtMs: (endpoint: Endpoint) => answered.get(endpoint) ?? Number.NEGATIVE_INFINITY,
+    failed: (endpoint: Endpoint) => {
       const failures = (resting.get(endpoint)?.failures ?? 0) + 1
       const restMs = jitteredBackoffMs(backoff, failures - 1, random)
       resting.set(endpoint, { failures, untilMs: clock.monotonicMs() + restMs })

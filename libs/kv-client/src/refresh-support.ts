@@ -8,11 +8,9 @@ import { fetchText, type V2Connection } from './exchange.ts'
  * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
  * normal put.
  */
-export function createTtlRefreshSupportCheck(
-  connection: V2Connection,
-): (signal: AbortSignal | undefined) => Promise<boolean> {
+export function createTtlRefreshSupportCheck(connection: V2Connection) {
   let answer: boolean | undefined
-  return async (signal) => {
+  return async (signal: AbortSignal | undefined): Promise<boolean> => {
     // A failed request is not cached, so the next call asks again.
     answer ??= await fetchText(connection, '/version', signal).then(supportsTtlRefresh, () => undefined)
     return answer ?? false

@@ -4,7 +4,7 @@
  */
 
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
-import { isClusterError } from '@cluster/prelude'
+import { getOrCreate, isClusterError } from '@cluster/prelude'
 import type { ClientContext } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { abortedError } from '../errors.ts'
@@ -35,21 +35,14 @@ export function createClusterClient(context: ClientContext) {
   const clients = new Map<Endpoint, GrpcClient>()
   let token: Promise<string | undefined> | undefined
 
-  const clientOf = (endpoint: Endpoint): GrpcClient => {
-    let client = clients.get(endpoint)
-    if (client === undefined) {
-      client = createGrpcClient({
-        ...context,
-        url: endpoint,
-        connectTimeoutMs: requestTimeoutMs,
-        keepAliveMs,
-        keepAliveTimeoutMs: requestTimeoutMs,
-        messageSizeBytesMax: responseSizeBytesMax,
-      })
-      clients.set(endpoint, client)
-    }
-    return client
+  const grpcOptions = {
+    ...context,
+    connectTimeoutMs: requestTimeoutMs,
+    keepAliveMs,
+    keepAliveTimeoutMs: requestTimeoutMs,
+    messageSizeBytesMax: responseSizeBytesMax,
   }
+  const clientOf = (url: Endpoint) => getOrCreate(clients, url, () => createGrpcClient({ ...grpcOptions, url }))
 
   /** Returns an auth token; `undefined` if authentication is disabled. */
   const logIn = async (client: GrpcClient, name: string): Promise<string | undefined> => {

@@ -11,25 +11,7 @@ import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
 export type LeaseId = bigint
 export type TtlByLease = ReadonlyMap<LeaseId, number>
 
-export type Leases = {
-  /** Returns a lease that lasts at least `ttlSeconds` from now. */
-  readonly take: (ttlSeconds: number) => Promise<LeaseId>
-  /** Records that this client wrote a key with a lease. */
-  readonly wrote: (key: Key, written: Written) => void
-  /** Records that a key was deleted, or written without a TTL. */
-  readonly forget: (key: Key) => void
-  /**
-   * Renews the TTL of a key. `undefined` if the key has changed since this client wrote it; the caller must then put
-   * it.
-   */
-  readonly refresh: (key: Key, value: string, ttlSeconds: number) => Promise<Revision | undefined>
-  /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
-  readonly secondsLeft: (leases: readonly LeaseId[]) => Promise<TtlByLease>
-  /**
-   * The TTL of each lease. A short lease has its full TTL encoded in its ID, which saves the LeaseTimeToLive request.
-   */
-  readonly lifetimes: (leases: readonly LeaseId[]) => Promise<TtlByLease>
-}
+export type Leases = ReturnType<typeof createLeases>
 
 type Written = {
   readonly value: string
@@ -69,7 +51,7 @@ const mark = 0x5_c1e7n
 const shortTtlOf = (lease: LeaseId): number | undefined =>
   lease >> 44n === mark ? Number((lease >> 32n) & 0xfffn) : undefined
 
-export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock, random: Random): Leases {
+export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock, random: Random) {
   const groups = new Map<number, Group>()
   const toLookAt = new Set<Key>()
 
@@ -173,13 +155,20 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
   }
 
   return {
-    take: (ttlSeconds) => groupOf(ttlSeconds).renew(),
+    /** Returns a lease that lasts at least `ttlSeconds` from now. */
+    take: (ttlSeconds: number) => groupOf(ttlSeconds).renew(),
+    /** Records that a key was deleted, or written without a TTL. */
     forget,
-    wrote(key, { ttlSeconds, ...written }) {
+    /** Records that this client wrote a key with a lease. */
+    wrote(key: Key, { ttlSeconds, ...written }: Written) {
       forget(key)
       groupOf(ttlSeconds).members.set(key, written)
     },
-    async refresh(key, value, ttlSeconds) {
+    /**
+     * Renews the TTL of a key. `undefined` if the key has changed since this client wrote it; the caller must then put
+     * it.
+     */
+    async refresh(key: Key, value: string, ttlSeconds: number): Promise<Revision | undefined> {
       const group = groupOf(ttlSeconds)
       const member = group.members.get(key)
       if (member === undefined || member.value !== value) return undefined
@@ -188,8 +177,12 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
       const [lease, found] = await Promise.all([group.renew(), readRevisions()])
       return lease === member.lease && found.get(key) === member.revision ? toRevision(member.revision) : undefined
     },
+    /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
     secondsLeft,
-    async lifetimes(leases) {
+    /**
+     * The TTL of each lease. A short lease has its full TTL encoded in its ID, which saves the LeaseTimeToLive request.
+     */
+    async lifetimes(leases: readonly LeaseId[]): Promise<TtlByLease> {
       const lifetimes = await secondsLeft(leases.filter((lease) => shortTtlOf(lease) === undefined))
       for (const lease of leases) {
         const short = shortTtlOf(lease)
