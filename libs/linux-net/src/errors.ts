@@ -1,5 +1,5 @@
 /** The errors of this library, and the mapping from the messages of `ip` and `bridge` to failure reasons. */
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, isClusterError } from '@cluster/prelude'
 import type { NetworkCommand } from './state/command.ts'
 import type { CommandFailure, CommandFailureReason } from './state/kernel.ts'
 
@@ -33,6 +33,17 @@ export type LinuxNetErrorCode =
 export class LinuxNetError extends ClusterError<LinuxNetErrorCode> {
   override readonly name = 'LinuxNetError'
 }
+
+/** Awaits an operation and returns its result, or `undefined` if it fails with one of these error codes. */
+export const ignoreErrors = <Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>) =>
+  answer.catch((error: unknown) => {
+    if (codes.some((code) => isClusterError(error, code))) return undefined
+    throw error
+  })
+
+/** The error for output of `ip`, `bridge` or `nstat` from which the network state cannot be read. */
+export const observationError = (message: string, cause?: unknown): LinuxNetError =>
+  new LinuxNetError('linux-net/observation', message, { hint: 'iproute2 4.20 or later is needed', cause })
 
 const packages: Readonly<Record<string, string>> = { ip: 'iproute2', bridge: 'iproute2', nft: 'nftables' }
 

@@ -3,8 +3,7 @@
  * transaction.
  */
 
-import { isClusterError } from '@cluster/prelude'
-import { LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
+import { ignoreErrors, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
 import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
 import {
   extractOwnIptablesRules,
@@ -66,16 +65,16 @@ export class HostPacketFilter implements KernelPacketFilter {
   }
 
   async #removeFrom(mode: FirewallBackend, network: string, signal: AbortSignal | undefined): Promise<void> {
-    const lines = await unless(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
+    const lines = await ignoreErrors(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
     if (lines === undefined || lines.length === 0) return
     const nothing = { network, subnet: network, masquerade: false, forward: false }
     await this.#load(mode, network, planFirewallChanges(nothing, { mode, lines }).script, signal)
   }
 
   async #detect(signal: AbortSignal | undefined): Promise<FirewallBackend> {
-    const saved = await unless(unusable, this.#save('ip', signal))
+    const saved = await ignoreErrors(unusable, this.#save('ip', signal))
     if (saved !== undefined && usesIptables(saved)) return 'iptables'
-    if ((await unless(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
+    if ((await ignoreErrors(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
     if (saved !== undefined) return 'iptables'
     throw new LinuxNetError('linux-net/program-missing', 'neither nft nor iptables is there and works', {
       hint: 'install the package nftables, or run without --ip-masq and forward rules',
@@ -112,16 +111,6 @@ export class HostPacketFilter implements KernelPacketFilter {
 const missing: readonly LinuxNetErrorCode[] = ['linux-net/program-missing']
 /** The filter's program is not installed, or the kernel lacks support. */
 const unusable: readonly LinuxNetErrorCode[] = [...missing, 'linux-net/filter']
-
-/** Awaits an operation and returns its result, or `undefined` if it fails with one of these error codes. */
-async function unless<Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>): Promise<Value | undefined> {
-  try {
-    return await answer
-  } catch (error) {
-    if (codes.some((code) => isClusterError(error, code))) return undefined
-    throw error
-  }
-}
 
 function filterError(what: string, stderr: string): LinuxNetError {
   if (/operation not permitted|permission denied|must be root/i.test(stderr)) {

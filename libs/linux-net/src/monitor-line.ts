@@ -1,32 +1,15 @@
 /** Parses the relevant fields of a line of `ip -N -o monitor link address route neigh`. */
 import { routeProtocolName } from './parse-ip.ts'
+import type { Address, ForwardingEntry, Link, Neighbour, Route } from './state/network-state.ts'
 import { normaliseDestination } from './state/prefix.ts'
 
 /** A link, address, route or neighbour that `ip monitor` reports as added, changed or deleted. */
 export type MonitorEvent = { readonly gone: boolean } & (
-  | {
-      readonly kind: 'link'
-      readonly index: number
-      readonly device: string
-      readonly mtu: number
-      readonly up: boolean
-    }
-  | { readonly kind: 'address'; readonly device: string; readonly address: string }
-  | {
-      readonly kind: 'route'
-      readonly destination: string
-      readonly gateway?: string | undefined
-      readonly device?: string | undefined
-      readonly protocol: string
-    }
-  | {
-      readonly kind: 'neighbour'
-      readonly device: string
-      readonly ip: string
-      readonly mac?: string | undefined
-      readonly permanent: boolean
-    }
-  | { readonly kind: 'forwarding'; readonly device: string; readonly mac: string; readonly remote: string }
+  | ({ readonly kind: 'link'; readonly index: number; readonly device: string } & Pick<Link, 'mtu' | 'up'>)
+  | ({ readonly kind: 'address' } & Address)
+  | ({ readonly kind: 'route' } & Pick<Route, 'destination' | 'gateway' | 'device' | 'protocol'>)
+  | ({ readonly kind: 'neighbour'; readonly mac?: string | undefined } & Omit<Neighbour, 'mac'>)
+  | ({ readonly kind: 'forwarding' } & ForwardingEntry)
 )
 
 /** Parses a line; `undefined` unless it is about a link, an address, a neighbour or a route in the main table. */

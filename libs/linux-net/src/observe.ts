@@ -1,6 +1,6 @@
 /** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
 
-import { LinuxNetError, permissionHint } from './errors.ts'
+import { LinuxNetError, observationError, permissionHint } from './errors.ts'
 import { parseAddressShow, parseFdbShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
 import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
 import type { RouteLookup } from './state/kernel.ts'
@@ -52,10 +52,7 @@ export async function lookUpRoute(host: ProgramExecOptions, address: string): Pr
 async function look(words: readonly string[], host: ProgramExecOptions, options: RunOptions): Promise<string> {
   const { status, stdout, stderr } = await runProgram(words, host, options)
   if (status === 0) return stdout
-  const denied = /operation not permitted|permission denied/i.test(stderr)
-  throw new LinuxNetError(
-    denied ? 'linux-net/no-permission' : 'linux-net/observation',
-    `${words.join(' ')} failed with ${status}: ${stderr.trim()}`,
-    { hint: denied ? permissionHint : 'iproute2 4.20 or later is needed' },
-  )
+  const message = `${words.join(' ')} failed with ${status}: ${stderr.trim()}`
+  if (!/operation not permitted|permission denied/i.test(stderr)) throw observationError(message)
+  throw new LinuxNetError('linux-net/no-permission', message, { hint: permissionHint })
 }

@@ -3,7 +3,7 @@
  * output is an error, because acting on a partial state is unsafe.
  */
 import * as v from 'valibot'
-import { LinuxNetError } from './errors.ts'
+import { observationError } from './errors.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import type { ForwardingEntry, Link, Neighbour, NetworkState, Route, VxlanOptions } from './state/network-state.ts'
 import { normaliseDestination } from './state/prefix.ts'
@@ -152,11 +152,8 @@ function parseRows<Row>(what: string, schema: v.GenericSchema<unknown, Row>, tex
   return value.filter((row) => Object.keys(row ?? {}).length > 0).map((row) => parseRow(schema, row))
 }
 
-const notUnderstood = (what: string, text: string, cause?: unknown): LinuxNetError =>
-  new LinuxNetError('linux-net/observation', `${what} printed what is not understood: ${text.slice(0, 200)}`, {
-    hint: 'iproute2 4.20 or later is needed',
-    cause,
-  })
+const notUnderstood = (what: string, text: string, cause?: unknown): Error =>
+  observationError(`${what} printed what is not understood: ${text.slice(0, 200)}`, cause)
 
 function parseRow<Row>(schema: v.GenericSchema<unknown, Row>, row: unknown): Row {
   const parsed = v.safeParse(schema, row)
