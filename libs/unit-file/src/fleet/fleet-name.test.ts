@@ -25,7 +25,9 @@ describe('checkFleetUnitName', () => {
   )
 
   it('counts bytes, not characters', () => {
-    expect(checkFleetUnitName(`${'é'.repeat(128)}.service`)).toMatchObject({ error: { kind: 'too-long' } })
+    expect(checkFleetUnitName(`${'é'.repeat(128)}.service`)).toMatchObject({
+      error: { message: 'unit name exceeds maximum length (256)' },
+    })
   })
 
   it('never throws', () => {

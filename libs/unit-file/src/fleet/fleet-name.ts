@@ -13,14 +13,6 @@ const nameBytesMax = 256
 
 /** The reason why fleet rejects a unit name. */
 export type FleetNameError = {
-  readonly kind:
-    | 'empty'
-    | 'too-long'
-    | 'no-type'
-    | 'unknown-type'
-    | 'type-without-templates'
-    | 'bad-character'
-    | 'no-prefix'
   /** fleet's error message, byte for byte. */
   readonly message: string
 }
@@ -46,21 +38,19 @@ export type FleetNameParts = {
  * @see docs/rules/fleet.md §2.1
  */
 export function checkFleetUnitName(name: string): Result<string, FleetNameError> {
-  if (name === '') return err({ kind: 'empty', message: 'unit name cannot be empty' })
-  if (byteLength(name) > nameBytesMax) {
-    return err({ kind: 'too-long', message: `unit name exceeds maximum length (${nameBytesMax})` })
-  }
+  if (name === '') return err({ message: 'unit name cannot be empty' })
+  if (byteLength(name) > nameBytesMax) return err({ message: `unit name exceeds maximum length (${nameBytesMax})` })
   const dot = name.lastIndexOf('.')
-  if (dot === -1) return err({ kind: 'no-type', message: 'unit name must contain "."' })
-  if (dot === name.length - 1) return err({ kind: 'no-type', message: 'unit name cannot end in "."' })
+  if (dot === -1) return err({ message: 'unit name must contain "."' })
+  if (dot === name.length - 1) return err({ message: 'unit name cannot end in "."' })
   const type = name.slice(dot + 1)
-  if (!creatableTypes.has(type)) return err({ kind: 'unknown-type', message: `invalid unit type: ${goQuote(type)}` })
+  if (!creatableTypes.has(type)) return err({ message: `invalid unit type: ${goQuote(type)}` })
   if (name.includes('@') && !instantiableTypes.has(type)) {
-    return err({ kind: 'type-without-templates', message: `invalid unit type for template: ${goQuote(type)}` })
+    return err({ message: `invalid unit type for template: ${goQuote(type)}` })
   }
   const [bad] = /[^0-9A-Za-z:_.\\@-]/u.exec(name.slice(0, dot)) ?? []
-  if (bad) return err({ kind: 'bad-character', message: `invalid character ${goQuoteRune(bad)} in unit name` })
-  if (name.startsWith('@')) return err({ kind: 'no-prefix', message: 'unit name cannot start in "@"' })
+  if (bad) return err({ message: `invalid character ${goQuoteRune(bad)} in unit name` })
+  if (name.startsWith('@')) return err({ message: 'unit name cannot start in "@"' })
   return ok(name)
 }
 

@@ -3,18 +3,13 @@ import { decodeBytes } from '../syntax/byte-text.ts'
 import { type Position, splitLines } from '../syntax/source.ts'
 import type { LintFinding } from './finding.ts'
 
-/** A text after fixing. */
-export type FixedText = {
-  readonly text: string
-  /** The findings whose fixes were applied. */
-  readonly applied: readonly LintFinding[]
-}
-
 /**
  * Applies the fixes of the findings to a text. Of two overlapping fixes only the first is applied; lint again to get
  * the other. Each fix is applied completely or not at all.
+ *
+ * @returns the new text, and the findings whose fixes were applied
  */
-export function applyFixes(given: string | Uint8Array, findings: readonly LintFinding[]): FixedText {
+export function applyFixes(given: string | Uint8Array, findings: readonly LintFinding[]) {
   const text = typeof given === 'string' ? given : decodeBytes(given)
   const offsetOf = offsetsIn(text)
   const taken: Placed[] = []

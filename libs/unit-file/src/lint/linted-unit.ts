@@ -6,13 +6,7 @@ import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifie
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
-import {
-  type AssignmentBlock,
-  type HeaderBlock,
-  parseUnitFile,
-  type UnitFile,
-  type UnitFileBlock,
-} from '../syntax/source.ts'
+import { type AssignmentBlock, type HeaderBlock, parseUnitFile, type UnitFileBlock } from '../syntax/source.ts'
 import { unquotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
 import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import type { ExpandWord } from '../values/exec-line.ts'
@@ -35,21 +29,7 @@ export type LintedAssignment = {
 }
 
 /** A parsed unit file or drop-in. */
-export type LintedFile = {
-  readonly path: string
-  readonly mode?: number | undefined
-  readonly text: string
-  readonly source: UnitFile
-  readonly role: 'unit' | 'drop-in'
-  /** The last part of the path. */
-  readonly fileName: string
-  /** The directory without its `.d` for a drop-in, the file's name for a unit. */
-  readonly unitName: string
-  /** The file is in one of systemd's own directories, so it is a host unit, not a cluster unit. */
-  readonly isInstalled: boolean
-  readonly type: UnitType
-  readonly assignments: readonly LintedAssignment[]
-}
+export type LintedFile = ReturnType<typeof parseLintedFile>
 
 /** A unit, assembled from its main file and drop-ins among the linted files. */
 export type LintedUnit = {
@@ -77,7 +57,7 @@ const typeOf = (name: string): UnitType =>
 const machineFolder = /(?:^|\/)(?:etc|run|lib)\/systemd\/(?:system|user)(?:\.\w+)?\/(?:[^/]+\.d\/)?[^/]+$/
 
 /** Parses a file for linting. Never fails, whatever the content. */
-export function parseLintedFile({ path, text: given, mode }: LintFile): LintedFile {
+export function parseLintedFile({ path, text: given, mode }: LintFile) {
   const text = typeof given === 'string' ? given : decodeBytes(given)
   const source = parseUnitFile(text)
   const owner = /(?:^|\/)([^/]+)\.d\/[^/]+$/.exec(path)?.[1]
@@ -95,9 +75,12 @@ export function parseLintedFile({ path, text: given, mode }: LintFile): LintedFi
     path,
     text,
     source,
-    role: owner === undefined ? 'unit' : 'drop-in',
+    role: owner === undefined ? ('unit' as const) : ('drop-in' as const),
+    /** The last part of the path. */
     fileName: baseName(path),
+    /** The directory without its `.d` for a drop-in, the file's name for a unit. */
     unitName,
+    /** The file is in one of systemd's own directories, so it is a host unit, not a cluster unit. */
     isInstalled: machineFolder.test(path),
     type,
     assignments,

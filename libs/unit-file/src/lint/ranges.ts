@@ -1,4 +1,5 @@
 /** Maps offsets in logical lines to file positions, and builds edits. */
+import { getOrCreate } from '@cluster/prelude'
 import {
   type AssignmentBlock,
   type HeaderBlock,
@@ -20,8 +21,6 @@ type Part = { readonly start: number; readonly at: Position; readonly length: nu
 const partsByBlock = new WeakMap<LogicalBlock, readonly Part[]>()
 
 function partsOf(block: LogicalBlock): readonly Part[] {
-  const known = partsByBlock.get(block)
-  if (known !== undefined) return known
   const leading = block.lines[0]?.text.startsWith(byteOrderMark) === true && block.at.column > 1 ? 1 : 0
   const parts: Part[] = []
   let start = 0
@@ -42,13 +41,12 @@ function partsOf(block: LogicalBlock): readonly Part[] {
     parts.push({ start: start - skipped, at, length })
     start += length
   }
-  partsByBlock.set(block, parts)
   return parts
 }
 
 /** The file position of an offset in a block's joined, stripped text. */
 function positionIn(block: LogicalBlock, offset: number): Position {
-  const parts = partsOf(block)
+  const parts = getOrCreate(partsByBlock, block, () => partsOf(block))
   // Binary search for the last part that starts at or before the offset.
   let low = 0
   let high = parts.length

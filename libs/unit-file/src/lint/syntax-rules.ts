@@ -84,10 +84,13 @@ function rangeOf({ kind, block, line }: SyntaxProblem): LintRange {
   return isLine ? lineRange(block, index) : blockTextRange(block)
 }
 
+const truncateLineFix = (title: string, block: UnitFileBlock, index: number, length: number): LintFix =>
+  createFix(title, replaceRange(lineRange(block, index, length), ''))
+
 /** A fix that removes the backslash at the end of a block's line, with the blanks before it. */
 function removeBackslash(block: UnitFileBlock, index: number): LintFix {
   const kept = block.lines[index]?.text.replace(/[ \t]*\\ ?$/, '') ?? ''
-  return createFix('remove the backslash', replaceRange(lineRange(block, index, kept.length), ''))
+  return truncateLineFix('remove the backslash', block, index, kept.length)
 }
 
 function fixOf({ kind, block, line }: SyntaxProblem, file: LintedFile): LintFix | undefined {
@@ -243,10 +246,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         range: lineRange(block, last, spaced.index),
         message: 'a backslash before spaces does not continue the line: it stays in the value',
         remedy: isContinued ? 'remove the spaces behind it' : 'remove the backslash',
-        fix: createFix(
-          isContinued ? 'remove the spaces' : 'remove the backslash',
-          replaceRange(lineRange(block, last, from), ''),
-        ),
+        fix: truncateLineFix(isContinued ? 'remove the spaces' : 'remove the backslash', block, last, from),
       }
     }
     if (block.lastLine > block.line + last && endsInBackslash(text)) {
@@ -255,10 +255,7 @@ function* continuations({ source }: LintedFile): Iterable<RuleFinding> {
         range: lineRange(block, last, text.length - 1),
         message: 'the file ends where a continued line should go on',
         remedy: 'remove the backslash at the end',
-        fix: createFix(
-          'remove the backslash',
-          replaceRange(lineRange(block, last, text.slice(0, -1).trimEnd().length), ''),
-        ),
+        fix: truncateLineFix('remove the backslash', block, last, text.slice(0, -1).trimEnd().length),
       }
     }
     yield* commentInside(block)

@@ -75,42 +75,31 @@ function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFi
 function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: string): readonly [string, string] {
   const setting = `${key}=${value}`
   const manual = 'see the manual page systemd.directives for what the key takes'
-  switch (id) {
-    case 'UF021':
-      return [`${setting} is neither yes nor no, and is ignored`, 'write yes or no']
-    case 'UF022':
-      return [`${setting} is not a time span, and is ignored`, 'write a time such as 90, 5s, 1min 30s or infinity']
-    case 'UF024':
-      return [
-        `${setting} is not a size that systemd understands, and is ignored`,
-        'write a number with K, M, G, T, P or E, such as 512M, or a percentage where the key takes one',
-      ]
-    case 'UF026': {
-      const bounds = /^(?:integer|weight), (.*)/.exec(option.type)?.[1]
-      const remedy = bounds === undefined ? remedyOfRange[option.type] : `write a number from ${bounds}`
-      return [`${setting} is not understood or out of range: ${reason}`, remedy ?? manual]
-    }
-    case 'UF027':
-      return [
-        `${setting} is not a calendar expression, and is ignored`,
-        'write one such as daily, Mon..Fri 09:00 or *-*-01 04:00:00; try it with systemd-analyze calendar',
-      ]
-    case 'UF028':
-      return [`${setting}: ${reason}`, 'write an absolute path without “..”']
-    case 'UF029':
-      return [`${key}=: ${reason}`, 'write NAME=value, and quote the whole word where the value has blanks: "NAME=a b"']
-    case 'UF030':
-      return [
-        `a quote that does not end or an unknown escape in ${setting}: the assignment is lost`,
-        'close the quote; write \\\\ for a backslash',
-      ]
-    case 'UF037':
-      return [`${key}=: ${reason}`, 'write a name that systemd knows']
-    default: {
-      const choices = allowedValuesOf(option.type, key)
-      return [`${setting} is not understood: ${reason}`, choices ? `write one of ${choices.join(', ')}` : manual]
-    }
+  const bounds = /^(?:integer|weight), (.*)/.exec(option.type)?.[1]
+  const rangeRemedy = bounds === undefined ? remedyOfRange[option.type] : `write a number from ${bounds}`
+  const wordings: Partial<Record<LintId, readonly [string, string]>> = {
+    UF021: [`${setting} is neither yes nor no, and is ignored`, 'write yes or no'],
+    UF022: [`${setting} is not a time span, and is ignored`, 'write a time such as 90, 5s, 1min 30s or infinity'],
+    UF024: [
+      `${setting} is not a size that systemd understands, and is ignored`,
+      'write a number with K, M, G, T, P or E, such as 512M, or a percentage where the key takes one',
+    ],
+    UF026: [`${setting} is not understood or out of range: ${reason}`, rangeRemedy ?? manual],
+    UF027: [
+      `${setting} is not a calendar expression, and is ignored`,
+      'write one such as daily, Mon..Fri 09:00 or *-*-01 04:00:00; try it with systemd-analyze calendar',
+    ],
+    UF028: [`${setting}: ${reason}`, 'write an absolute path without “..”'],
+    UF029: [`${key}=: ${reason}`, 'write NAME=value, and quote the whole word where the value has blanks: "NAME=a b"'],
+    UF030: [
+      `a quote that does not end or an unknown escape in ${setting}: the assignment is lost`,
+      'close the quote; write \\\\ for a backslash',
+    ],
+    UF037: [`${key}=: ${reason}`, 'write a name that systemd knows'],
   }
+  const choices = allowedValuesOf(option.type, key)
+  const remedy = choices ? `write one of ${choices.join(', ')}` : manual
+  return wordings[id] ?? [`${setting} is not understood: ${reason}`, remedy]
 }
 
 const remedyOfRange: Readonly<Partial<Record<OptionType, string>>> = {

@@ -18,16 +18,13 @@ export type NamesOfUnit = { readonly id: string; readonly names: readonly string
 export const findDropIns = (tree: UnitTree, path: UnitSearchPath, unit: NamesOfUnit): readonly string[] =>
   findEntries(tree, path, unit, '.d', '.conf')
 
-/** The units in a `.wants/` or `.requires/` directory, and systemd's warnings about invalid entries. */
-export type DependencyLinks = { readonly units: readonly string[]; readonly messages: readonly UnitMessage[] }
-
-/** Units linked from the `.wants/` or `.requires/` directories of a unit, sorted. */
+/** The units linked from a unit's `.wants/` or `.requires/` directories, sorted, and warnings about invalid entries. */
 export function findDependencyLinks(
   tree: UnitTree,
   path: UnitSearchPath,
   unit: NamesOfUnit,
   kind: 'wants' | 'requires',
-): DependencyLinks {
+) {
   const units = new Set<string>()
   const messages: UnitMessage[] = []
   const verb = kind === 'wants' ? 'Wants' : 'Requires'

@@ -152,15 +152,12 @@ export function evaluateFiles(sources: UnitSources): UnitEvaluation {
   for (const dropIn of dropIns) state.read(dropIn, parts.value)
   if (isMasked) return state.result('masked', `Unit ${unitName} is masked.`)
 
-  const verdict = verifyUnit(parts.value, { settings: state.settings, commands: state.commands })
-  state.messages.push(...verdict.messages)
-  if (verdict.refused !== 'error') state.describe(defaultDescription(parts.value, state.settings))
-  if (verdict.refused === 'bad-setting') {
-    return { ...state.result('bad-setting', badSetting(unitName)), refusal: verdict.refusal }
-  }
-  return verdict.refused === 'error'
-    ? state.result('error', verdict.error ?? 'Invalid argument')
-    : state.result('loaded')
+  const { refusal, error, messages } = verifyUnit(parts.value, state)
+  state.messages.push(...messages)
+  if (error !== undefined) return state.result('error', error)
+  state.describe(defaultDescription(parts.value, state.settings))
+  if (refusal === undefined) return state.result('loaded')
+  return { ...state.result('bad-setting', badSetting(unitName)), refusal }
 }
 
 const badSetting = (unitName: string): string => `Unit ${unitName} has a bad unit file setting.`
@@ -296,9 +293,8 @@ class EvaluationState {
   }
 
   #write(setting: string, option: UnitOption, isList: boolean): void {
-    const places = this.#written.get(setting)
-    if (places === undefined) this.#written.set(setting, [this.#options.push(option) - 1])
-    else if (isList) places.push(this.#options.push(option) - 1)
+    const places = getOrCreate(this.#written, setting, () => [])
+    if (isList || places.length === 0) places.push(this.#options.push(option) - 1)
     else this.#options[places[0] ?? 0] = option
   }
 

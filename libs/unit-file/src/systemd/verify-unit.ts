@@ -11,11 +11,9 @@ import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
 import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
 
 export type VerifyResult = {
-  /** The load state of a refused unit; absent if the unit loads. */
-  readonly refused?: 'bad-setting' | 'error'
-  /** The reason for `bad-setting`. */
+  /** The reason, if the load state is `bad-setting`. */
   readonly refusal?: BadUnitSettingKind
-  /** The errno text for `error`, unless it is "Invalid argument". */
+  /** The errno text, if the load state is `error`. */
   readonly error?: string
   readonly messages: readonly UnitMessage[]
 }
@@ -36,15 +34,15 @@ function serviceType({ settings, commands }: UnitToVerify): string {
 
 /** Verifies a unit of any type. */
 export function verifyUnit(parts: UnitNameParts, unit: UnitToVerify): VerifyResult {
-  if (parts.type === 'slice' && !isSliceName(parts)) return { refused: 'error', messages: [] }
-  if (parts.type in pathSettings && pathOf(parts, unit.settings) === undefined)
-    return { refused: 'error', messages: [] }
-  if (listensAboveParent(unit.settings)) return { refused: 'error', error: 'Operation not permitted', messages: [] }
+  const isBadSlice = parts.type === 'slice' && !isSliceName(parts)
+  const lacksPath = parts.type in pathSettings && pathOf(parts, unit.settings) === undefined
+  if (isBadSlice || lacksPath) return { error: 'Invalid argument', messages: [] }
+  if (listensAboveParent(unit.settings)) return { error: 'Operation not permitted', messages: [] }
   const refusal = refusalOf(parts, unit)
   if (refusal === undefined) return { messages: parts.type === 'service' ? serviceRemarks(unit) : [] }
   const sentence = sentences[refusal]
   const text = typeof sentence === 'string' ? sentence : (sentence[parts.type] ?? '')
-  return { refused: 'bad-setting', refusal, messages: [{ kind: refusal, priority: 'error', text }] }
+  return { refusal, messages: [{ kind: refusal, priority: 'error', text }] }
 }
 
 /** systemd's message for each refusal; some depend on the unit type. */

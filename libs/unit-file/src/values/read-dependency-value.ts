@@ -1,7 +1,7 @@
 /** Parsers for dependencies, unit references and conditions, as in systemd 252 and with its messages. */
 
 import { err } from '@cluster/prelude'
-import { instantiate, parseUnitName, unitTypes } from '../names/unit-name.ts'
+import { instantiate, parseUnitName, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
 import type { ExpandWord } from './exec-line.ts'
 import {
@@ -22,11 +22,10 @@ import {
 
 /** The name of a dependency, with a template filled in for this unit; undefined if it is invalid. */
 function resolveDependency(unitName: string, name: string): string | undefined {
-  const parts = parseUnitName(name)
-  if (!parts.ok) return undefined
-  if (parts.value.kind !== 'template') return name
-  const own = parseUnitName(unitName)
-  return own.ok ? instantiate(name, own.value.instance || own.value.prefix) : undefined
+  const parts = unitNameParts(name)
+  if (parts?.kind !== 'template') return parts?.name
+  const own = unitNameParts(unitName)
+  return own && instantiate(name, own.instance || own.prefix)
 }
 
 const checkDependency = (name: string, { unitName }: ValueInput): TextOrFinding =>

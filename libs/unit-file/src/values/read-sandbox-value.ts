@@ -88,15 +88,8 @@ const relativeDirectories: ValueParser = (input) =>
 
 /** Up to `count` parts between colons; `undefined` where an escape is wrong. */
 function firstParts(text: string, count: number): readonly string[] | undefined {
-  const parts: string[] = []
-  for (let start = 0; parts.length < count; ) {
-    const part = extractFirstWord(text, start, cEscapedColonSyntax)
-    if (!part.ok) return undefined
-    if (part.value === undefined) return parts
-    parts.push(part.value.word)
-    start = part.value.rest
-  }
-  return parts
+  const { words, error } = wordsUntilError(text, cEscapedColonSyntax)
+  return error === undefined || words.length >= count ? words.slice(0, count) : undefined
 }
 
 const bindFields = { ...quotedWordSyntax, separators: ': \t\n\r' }
@@ -318,9 +311,7 @@ export const sandboxParsers: ValueParsers = {
   },
   'system calls': (input) => {
     const check = (word: string) => checkSystemCall(word, input)
-    return createWordListParser(unquotedWordSyntax, check, () => invalidSyntaxMessage(input))({
-      ...input,
-      value: input.value.replace(/^~/, ''),
-    })
+    const parse = createWordListParser(unquotedWordSyntax, check, () => invalidSyntaxMessage(input))
+    return parse({ ...input, value: input.value.replace(/^~/, '') })
   },
 }
