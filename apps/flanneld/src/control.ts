@@ -6,11 +6,9 @@ import { isClusterError } from '@cluster/prelude'
 import { checkPeerInAnyNetwork } from './check-in-networks.ts'
 import { version } from './version.ts'
 
-/** The running services, one per network. */
-export type FlannelServices = readonly Flannel[]
-
 export type ControlHandlerOptions = {
-  readonly services: FlannelServices
+  /** The running services, one per network. */
+  readonly services: readonly Flannel[]
   readonly metrics: () => Promise<{ readonly text: string; readonly contentType: string }>
 }
 
@@ -19,12 +17,13 @@ export type ControlHandlerOptions = {
  * the overlay can carry packets) and `/metrics`.
  */
 export function createHealthHandler({ services, metrics }: ControlHandlerOptions): Handler {
+  const isReady = (): boolean => services.every((service) => service.status().ready)
   return async ({ path }) => {
     switch (path) {
       case '/healthz':
         return plain(200, 'flanneld is running')
       case '/readyz':
-        return isReady(services) ? plain(200, 'flanneld is ready') : plain(503, 'flanneld is not ready yet')
+        return isReady() ? plain(200, 'flanneld is ready') : plain(503, 'flanneld is not ready yet')
       case '/metrics': {
         const { text, contentType } = await metrics()
         return { status: 200, headers: [['Content-Type', contentType]], body: text }
@@ -58,8 +57,6 @@ export function createControlHandler(options: ControlHandlerOptions): Handler {
     }
   }
 }
-
-const isReady = (services: FlannelServices): boolean => services.every((service) => service.status().ready)
 
 /** Like flannel's, these responses have no trailing newline. */
 const plain = (status: number, body: string): HttpResponse => ({

@@ -18,12 +18,10 @@ export type GlogOptions = {
 export function createGlog({ verbosity, pid, nowMs, write }: GlogOptions): Logger {
   // glog pads the process ID to seven characters. `file:line` is constant, because we do not track call sites.
   const source = `${String(pid).padStart(7)} flanneld:1]`
-  const say = (level: GlogLevel, text: string): void =>
-    write(`${level}${timeOf(nowMs())} ${source} ${toSingleLine(text)}\n`)
   const at =
     (level: GlogLevel): Logger['info'] =>
     (message, fields = {}) =>
-      say(level, `${message}${renderLogFields(fields)}`)
+      write(`${level}${timeOf(nowMs())} ${source} ${toSingleLine(`${message}${renderLogFields(fields)}`)}\n`)
   return { debug: verbosity > 0 ? at('I') : () => undefined, info: at('I'), warn: at('W'), error: at('E') }
 }
 
