@@ -8,7 +8,7 @@
 import { statusText } from '@cluster/http'
 import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
-import { match, P } from 'ts-pattern'
+import { match } from 'ts-pattern'
 import { exitCode, type SystemPorts } from './command.ts'
 import { errnoTexts } from './file-errors.ts'
 
@@ -107,25 +107,19 @@ const remedies: ReadonlyMap<number, string> = new Map([
 ])
 
 /** Describes a failure in one line, without the details of each endpoint. */
-export const describeFailure = ({ code, failure, message }: V2ApiError): string =>
-  match({ code, failure })
-    .with(
-      { failure: { kind: 'refused', refusal: { kind: 'keys' } } },
-      ({ failure: { refusal } }) => `${refusal.errorCode}: ${refusal.message} (${refusal.cause}) [${refusal.index}]`,
-    )
-    .with(
-      { failure: { kind: 'refused' } },
-      ({ failure: { refusal } }) => refusal.message ?? `unexpected status code ${refusal.status}`,
-    )
-    .with({ code: 'kv-client/aborted' }, () => 'context deadline exceeded')
-    .with(
-      { code: 'kv-client/not-etcd' },
-      () => 'client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint.',
-    )
-    .with({ code: 'kv-client/no-published-endpoints' }, () => 'client: no endpoints available')
-    .with({ code: 'kv-client/unavailable' }, () => 'client: etcd cluster is unavailable or misconfigured')
-    .with({ code: P.union('kv-client/invalid-endpoint', 'kv-client/refused') }, () => message)
-    .exhaustive()
+export function describeFailure({ code, failure, message }: V2ApiError): string {
+  if (failure.kind !== 'refused') return etcdctlMessages[code] ?? message
+  const { refusal } = failure
+  if (refusal.kind === 'keys') return `${refusal.errorCode}: ${refusal.message} (${refusal.cause}) [${refusal.index}]`
+  return refusal.message ?? `unexpected status code ${refusal.status}`
+}
+
+const etcdctlMessages: Readonly<Partial<Record<V2ApiError['code'], string>>> = {
+  'kv-client/aborted': 'context deadline exceeded',
+  'kv-client/not-etcd': 'client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint.',
+  'kv-client/no-published-endpoints': 'client: no endpoints available',
+  'kv-client/unavailable': 'client: etcd cluster is unavailable or misconfigured',
+}
 
 /**
  * Whether no endpoint accepted a connection or answered in time. etcdctl exits with 2 if that happens while it syncs
@@ -149,18 +143,12 @@ const connectionCodes: ReadonlySet<string> = new Set([
 const codeOf = (error: unknown): string => (isClusterError(error) ? error.code : '')
 
 /** Describes in one line why an endpoint did not answer. */
-const describeAttempt = (attempt: V2EndpointFailure): string =>
-  match(attempt)
-    .with(
-      { kind: 'server-error', status: P.union(500, 503) },
-      ({ endpoint }) => `client: etcd member ${endpoint} has no leader`,
-    )
-    .with(
-      { kind: 'server-error' },
-      ({ endpoint, status }) => `client: etcd member ${endpoint} returns server error [${statusText(status)}]`,
-    )
-    .with({ kind: 'unreachable' }, ({ endpoint, error }) => describeUnreachable(endpoint, error))
-    .exhaustive()
+function describeAttempt(attempt: V2EndpointFailure): string {
+  if (attempt.kind === 'unreachable') return describeUnreachable(attempt.endpoint, attempt.error)
+  const { endpoint, status } = attempt
+  if (status === 500 || status === 503) return `client: etcd member ${endpoint} has no leader`
+  return `client: etcd member ${endpoint} returns server error [${statusText(status)}]`
+}
 
 /** Describes a connection failure with the operating system's error text. */
 export function describeUnreachable(endpoint: string, error: unknown): string {

@@ -20,12 +20,10 @@ const pauseMs = 10_000
 export const clusterHealth = kvctlCommand({
   flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
   argsMax: 0,
-  run: async (context, { flags }) =>
+  run: (context, { flags }) =>
     flags.forever
-      ? await runUntilStdoutCloses(context.io, context.signal, (signal) =>
-          look({ ...context, signal }, { isForever: true }),
-        )
-      : await look(context, { isForever: false }),
+      ? runUntilStdoutCloses(context.io, context.signal, (signal) => look({ ...context, signal }, { isForever: true }))
+      : look(context, { isForever: false }),
 })
 
 async function look(context: Context, { isForever }: { readonly isForever: boolean }): Promise<number> {
