@@ -48,11 +48,8 @@ export type MemberSettings = {
 type Membership = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders' | 'joins'>
 
 /** The initial members of a new cluster. All of them need the same settings. */
-export function deriveInitialMembers({
-  peerUrls,
-  clusterToken,
-  founders = [peerUrls],
-}: Membership): readonly InitialMember[] {
+export function deriveInitialMembers(settings: Membership): readonly InitialMember[] {
+  const { peerUrls, clusterToken, founders = [peerUrls] } = settings
   // Sorted, so that all members write the same first entry whatever the order in their settings.
   return founders
     .map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
@@ -60,10 +57,7 @@ export function deriveInitialMembers({
 }
 
 /** The ids of this member and its cluster, for a new log. */
-export function deriveMemberAndClusterId(settings: Membership): {
-  readonly memberId: string
-  readonly clusterId: string
-} {
+export function deriveMemberAndClusterId(settings: Membership): Omit<ClusterJoinInfo, 'members'> {
   const { joins } = settings
   if (joins !== undefined) return { memberId: joins.memberId, clusterId: joins.clusterId }
   const memberId = memberIdOf(settings.peerUrls.map(byteStringOf), settings)
@@ -128,22 +122,17 @@ async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[]
 function write(replica: Replica, command: Command, isPatient = () => false): Promise<void> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
-      if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return resolve()
-      if (settled.kind === 'failed' && settled.failure.startsWith('timeout') && isPatient())
+      const fail = (why: string, hint?: string): void =>
+        reject(new KvServerError('kv-server/start-failed', `the store cannot register its member: ${why}`, { hint }))
+      if (settled.kind === 'applied') {
+        return settled.outcome.kind === 'refused' ? fail(`error ${settled.outcome.code}`) : resolve()
+      }
+      const { failure } = settled
+      if (failure.startsWith('timeout') && isPatient())
         // The retry is deferred, because the replica is still iterating over its timed-out proposals.
         return resolve(Promise.resolve().then(() => write(replica, command, isPatient)))
-      const why = settled.kind === 'failed' ? settled.failure : `error ${codeOf(settled.outcome)}`
-      reject(
-        new KvServerError('kv-server/start-failed', `the store cannot register its member: ${why}`, {
-          hint:
-            settled.kind === 'failed' && (settled.failure === 'no-space' || settled.failure === 'timeout')
-              ? 'check whether the disk is full or does not respond'
-              : undefined,
-        }),
-      )
+      const isDiskSuspect = failure === 'no-space' || failure === 'timeout'
+      fail(failure, isDiskSuspect ? 'check whether the disk is full or does not respond' : undefined)
     })
   })
 }
-
-const codeOf = (outcome: { readonly kind: string; readonly code?: number }): number | string =>
-  outcome.code ?? 'unknown'

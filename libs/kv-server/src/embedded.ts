@@ -4,6 +4,7 @@
  *
  * @see docs/rules/etcd-v2.md §1.5 to §1.8, §2
  */
+
 import {
   type Conflict,
   checkKey,
@@ -41,6 +42,7 @@ import {
 import { assert, type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/parts'
 import { copySubstring } from './buffer-latin1.ts'
+import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'
 import type { Replica } from './replica/replica.ts'
 
 export type EmbeddedKvOptions = {
@@ -51,8 +53,6 @@ export type EmbeddedKvOptions = {
   readonly failure: () => Error | undefined
   /** The size limit of a log entry. Longer values are refused up front. */
   readonly entryBytesMax: number
-  /** Runs a task in a later turn of the event loop. */
-  readonly schedule?: (task: () => void) => void
 }
 
 /** A watch whose consumer falls behind by more than this, in events or bytes, is told to read the keys again. */
@@ -60,13 +60,8 @@ const pendingMax = 100_000
 const pendingBytesMax = 256 * 1024 * 1024
 
 /** Implements `Kv` over a replica. A large `range` yields to the event loop between slices. */
-export function createEmbeddedKv({
-  replica,
-  closed,
-  failure,
-  entryBytesMax,
-  schedule = setImmediate,
-}: EmbeddedKvOptions): Kv {
+export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
+  const { replica, closed, failure, entryBytesMax } = store
   const checkOpen = (signal: AbortSignal | undefined): void => {
     validateAbortSignal(signal)
     if (signal?.aborted === true) throw aborted()
@@ -88,11 +83,8 @@ export function createEmbeddedKv({
       }
     }
     const deadlineMs = ttlSeconds === undefined ? undefined : replica.nowMs() + ttlSeconds * 1000
-    const applied = await propose(
-      writeCommand(pathOf(key), copySubstring(byteStringOf(value)), deadlineMs, options),
-      key,
-      signal,
-    )
+    const command = writeCommand(pathOf(key), copySubstring(byteStringOf(value)), deadlineMs, options)
+    const applied = await propose(command, key, signal)
     if (applied.kind === 'changed') {
       const { event } = applied
       if (event.node?.value === undefined) throw namesDirectory(key)
@@ -106,23 +98,13 @@ export function createEmbeddedKv({
       case 102:
         throw namesDirectory(key)
       case 104:
-        throw new KvError(
-          'kv/invalid-key',
-          `key ${key} leads through the value ${decodeUtf8ByteString(applied.refusal.cause)}`,
-          {
-            hint: 'choose another key, or remove that value',
-          },
-        )
+        throw leadsThroughValue(key, decodeUtf8ByteString(applied.refusal.cause))
       default:
         throw refusedBy(applied.refusal)
     }
   }
 
-  const remove = async (
-    key: Key,
-    onlyIf: Precondition | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<Result<Revision, Conflict>> => {
+  const remove = async (key: Key, onlyIf?: Precondition, signal?: AbortSignal): Promise<Result<Revision, Conflict>> => {
     if (onlyIf?.kind === 'absent' || (onlyIf?.kind === 'revision' && onlyIf.revision === 0)) {
       return conflict(key, readEntry(key))
     }
@@ -133,10 +115,7 @@ export function createEmbeddedKv({
     }
     const path = pathOf(key)
     const compare = compareOf(onlyIf)
-    const command: Command =
-      compare === undefined
-        ? { kind: 'delete', path, isDirectory: false, isRecursive: false }
-        : { kind: 'compare-and-delete', path, compare }
+    const command: Command = compare === undefined ? deleteCommand(path) : { kind: 'compare-and-delete', path, compare }
     const applied = await propose(command, key, signal)
     if (applied.kind === 'changed') return ok(toRevision(applied.event.index))
     const { refusal } = applied
@@ -146,8 +125,7 @@ export function createEmbeddedKv({
   }
 
   const removeTree = async (prefix: Key, signal: AbortSignal | undefined): Promise<Revision> => {
-    const command: Command = { kind: 'delete', path: pathOf(prefix), isDirectory: true, isRecursive: true }
-    const applied = await propose(command, prefix, signal)
+    const applied = await propose(deleteTreeCommand(pathOf(prefix)), prefix, signal)
     if (applied.kind === 'changed') return toRevision(applied.event.index)
     if (isNothingThere(applied.refusal)) return toRevision(applied.refusal.index)
     throw refusedBy(applied.refusal)
@@ -165,7 +143,7 @@ export function createEmbeddedKv({
       const { add, entries } = createCollector(prefix, replica.nowMs())
       try {
         for (add(reading.next()); !reading.isComplete; add(reading.next())) {
-          await new Promise<void>((resolve) => schedule(resolve))
+          await new Promise<void>((resolve) => setImmediate(resolve))
           checkOpen(signal)
         }
       } finally {
@@ -200,7 +178,7 @@ export function createEmbeddedKv({
       }
       return revision
     },
-    watch: (prefix, after, signal) => watch({ replica, closed, failure, prefix, after, signal }),
+    watch: (prefix, after, signal) => watch(store, prefix, after, signal),
   }
 }
 
@@ -254,20 +232,12 @@ type Applied =
   | { readonly kind: 'changed'; readonly event: StoreEvent }
   | { readonly kind: 'refused'; readonly refusal: StoreErrorResult; readonly found: KvEntry | undefined }
 
-type WatchOptions = Pick<EmbeddedKvOptions, 'replica' | 'closed' | 'failure'> & {
-  readonly prefix: Key
-  readonly after: Revision
-  readonly signal: AbortSignal
-}
-
-async function* watch({
-  replica,
-  closed,
-  failure,
-  prefix,
-  after,
-  signal,
-}: WatchOptions): AsyncGenerator<readonly KvEvent[]> {
+async function* watch(
+  { replica, closed, failure }: EmbeddedKvOptions,
+  prefix: Key,
+  after: Revision,
+  signal: AbortSignal,
+): AsyncGenerator<readonly KvEvent[]> {
   validateWatchArguments(prefix, after, signal)
   if (signal.aborted) return
   const { store } = replica
@@ -441,6 +411,11 @@ const conflict = (key: Key, found: KvEntry | undefined): Result<Revision, Confli
 
 const namesDirectory = (key: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} names a directory`, { hint: 'choose another key, or remove the directory' })
+
+const leadsThroughValue = (key: Key, ancestor: string): KvError =>
+  new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
+    hint: 'choose another key, or remove that value',
+  })
 
 const aborted = (): KvError => new KvError('kv/aborted', 'the request was given up by its caller')
 

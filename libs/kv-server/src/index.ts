@@ -15,8 +15,8 @@ export {
   type MemberOrProxyRole,
 } from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
-export type { ExpvarProcessInfo } from './http/debug-vars.ts'
 export type { LogLevel } from './http/local-log.ts'
+export type { ExpvarProcessInfo } from './http/member-info.ts'
 export type { MetricsText } from './http/metrics.ts'
 export { type ClusterJoinInfo, fetchClusterToJoin, type JoinOptions } from './join-cluster.ts'
 export { type ListedMember, type MemberState, readMemberStates } from './member-states.ts'

@@ -2,10 +2,12 @@
  * The members of the cluster as records in the store, below `/0` as in etcd, and the IDs of members and clusters.
  * Rules: docs/rules/etcd-v2.md §2.1, §3.1, §8.1.
  */
+
 import { createHash } from 'node:crypto'
 import { escapeGoJson, parseGoJson, readGoFields, stringFieldReader, stringSliceFieldReader } from '@cluster/go-text'
-import type { Command, Store, StorePath } from '@cluster/kv-store/v2'
+import type { Command, Store } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
+import { createCommand, deleteCommand, deleteTreeCommand, setCommand, updateCommand } from './replica/commands.ts'
 
 /** A member's record. IDs are lower-case hex without leading zeros; texts are byte strings. */
 export type Member = {
@@ -63,76 +65,37 @@ function compareIds(left: string, right: string): number {
  * Creates a member's record, and advances the store index by one. A new cluster begins with one such command per
  * member.
  */
-export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
-  kind: 'create',
-  path: `${membersPath}/${id}/raftAttributes`,
-  value: renderPeerUrls(peerUrls),
-  isDirectory: false,
-  deadlineMs: undefined,
-})
+export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command =>
+  createCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
 
 /** Sets a member's peer URLs. Advances the store index by one, even if they are unchanged. */
-export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command => ({
-  kind: 'update',
-  path: `${membersPath}/${id}/raftAttributes`,
-  value: renderPeerUrls(peerUrls),
-  deadlineMs: undefined,
-  isRefresh: false,
-})
+export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command =>
+  updateCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
 
 /** Deletes a member's record without a tombstone, so that its ID can be used again. Advances the store index by one. */
-export const removeMemberCommand = (id: string): Command => ({
-  kind: 'delete',
-  path: `${membersPath}/${id}`,
-  isDirectory: true,
-  isRecursive: true,
-})
+export const removeMemberCommand = (id: string): Command => deleteTreeCommand(`${membersPath}/${id}`)
 
 /** Writes the tombstone of a removed member, so that its ID is never used again. Advances the store index by one. */
-export const tombstoneMemberCommand = (id: string): Command => ({
-  kind: 'create',
-  path: `${removedPath}/${id}`,
-  value: '',
-  isDirectory: false,
-  deadlineMs: undefined,
-})
+export const tombstoneMemberCommand = (id: string): Command => createCommand(`${removedPath}/${id}`, '')
 
 /**
  * Deletes the tombstone of a removed member that is started with `--force-new-cluster`. Advances the store index by
  * one.
  */
-export const deleteTombstoneCommand = (id: string): Command => ({
-  kind: 'delete',
-  path: `${removedPath}/${id}`,
-  isDirectory: false,
-  isRecursive: false,
-})
+export const deleteTombstoneCommand = (id: string): Command => deleteCommand(`${removedPath}/${id}`)
 
 /** Publishes a member's name and client URLs at each start. Advances the store index by one. */
-export const publishMemberCommand = (
-  id: string,
-  { name, clientUrls }: { readonly name: ByteString; readonly clientUrls: readonly ByteString[] },
-): Command =>
-  setCommand(
-    `${membersPath}/${id}/attributes`,
-    // Empty fields are omitted, as with Go's `omitempty`.
-    `{${[
-      ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
-      ...(clientUrls.length === 0 ? [] : [`"clientURLs":${renderTexts(clientUrls)}`]),
-    ].join()}}`,
-  )
+export function publishMemberCommand(id: string, { name, clientUrls }: Pick<Member, 'name' | 'clientUrls'>): Command {
+  // Empty fields are omitted, as with Go's `omitempty`.
+  const fields = [
+    ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
+    ...(clientUrls.length === 0 ? [] : [`"clientURLs":${renderTexts(clientUrls)}`]),
+  ]
+  return setCommand(`${membersPath}/${id}/attributes`, `{${fields.join()}}`)
+}
 
 /** Sets the cluster version, which all members support. Written once; advances the store index by one. */
 export const clusterVersionCommand = (version: string) => setCommand(versionPath, version)
-
-const setCommand = (path: StorePath, value: ByteString): Extract<Command, { kind: 'set' }> => ({
-  kind: 'set',
-  path,
-  value,
-  isDirectory: false,
-  deadlineMs: undefined,
-  isRefresh: false,
-})
 
 const renderPeerUrls = (peerUrls: readonly ByteString[]): ByteString => `{"peerURLs":${renderTexts(peerUrls)}}`
 
@@ -172,21 +135,15 @@ export function addMemberReadsToStats(store: Store): void {
 }
 
 function readAttributes(json: ByteString): Partial<Member> {
-  let attributes: Partial<Member> = {}
-  const parsed = parseGoJson(json)
-  if (!parsed.ok) return attributes
-  const set = (change: Partial<Member>): void => {
-    attributes = { ...attributes, ...change }
+  const attributes: Partial<Member> = {}
+  const set = (change: Partial<Member>) => Object.assign(attributes, change)
+  const readers = {
+    name: stringFieldReader((name) => set({ name })),
+    peerURLs: stringSliceFieldReader((peerUrls) => set({ peerUrls: peerUrls ?? [] })),
+    clientURLs: stringSliceFieldReader((clientUrls) => set({ clientUrls: clientUrls ?? [] })),
   }
-  readGoFields(
-    parsed.value,
-    {
-      name: stringFieldReader((name) => set({ name })),
-      peerURLs: stringSliceFieldReader((peerUrls) => set({ peerUrls: peerUrls ?? [] })),
-      clientURLs: stringSliceFieldReader((clientUrls) => set({ clientUrls: clientUrls ?? [] })),
-    },
-    'Member',
-  )
+  const parsed = parseGoJson(json)
+  if (parsed.ok) readGoFields(parsed.value, readers, 'Member')
   return attributes
 }
 

@@ -1,5 +1,5 @@
 /** A durable store in this process, as a `Kv`. It can also serve the etcd v2 API to other processes. */
-import type { HttpListener, ListenAddress, ServerTls } from '@cluster/http'
+import type { ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/prelude'
 import type { MembershipChangeOptions } from '@cluster/replica/parts'
@@ -8,7 +8,7 @@ import type { ListedMember } from './member-states.ts'
 import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
 import type { Replica } from './replica/replica.ts'
 import { resetClock } from './replica/reset-clock.ts'
-import { openServer, type Server, type ServerOptions } from './server.ts'
+import { openServer, type ServerOptions } from './server.ts'
 
 export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
   /** The data directory, created if missing. Its parent must exist. Only one process can use it at a time. */
@@ -65,23 +65,19 @@ const smallSegmentBytes = 16 * 1024 * 1024
  * await store.close()
  * ```
  */
-export async function openStore({
-  dir,
-  serve,
-  tls,
-  segmentSizeBytes = smallSegmentBytes,
-  ...options
-}: OpenStoreOptions): Promise<EmbeddedStore> {
+export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore> {
+  const { dir, serve, tls, segmentSizeBytes = smallSegmentBytes, ...options } = given
   const listen = serve === undefined ? [] : [{ address: serve, tls }]
-  const server = await openHere({ ...options, segmentSizeBytes, directory: dir, listen })
-  const listener: HttpListener | undefined = server.listeners[0]
+  const server = await openServer({ ...options, segmentSizeBytes, directory: dir, listen }).catch(
+    rethrowWithSharingHint,
+  )
   const { kv, replica, snapshot } = server
   const close = (graceMs = 1000): Promise<void> => server.close(graceMs)
   return {
     ...kv,
     watch: (prefix, after = toRevision(replica.store.index), signal = new AbortController().signal) =>
       kv.watch(prefix, after, signal),
-    url: listener?.url,
+    url: server.listeners[0]?.url,
     members: membersOf(replica),
     resetClock: () => resetClock(replica),
     snapshot,
@@ -110,12 +106,8 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
   remove: (id, options) => replica.changeMembers({ kind: 'remove', id }, options),
 })
 
-async function openHere(options: ServerOptions): Promise<Server> {
-  try {
-    return await openServer(options)
-  } catch (error) {
-    if (!isClusterError(error, 'wal/in-use')) throw error
-    const hint = `to share the store, let that process open it with “serve”, and connect here with @cluster/kv-client. Otherwise ${error.hint ?? ''}`
-    throw new WalError('wal/in-use', error.message, { hint, cause: error.cause })
-  }
+function rethrowWithSharingHint(error: unknown): never {
+  if (!isClusterError(error, 'wal/in-use')) throw error
+  const hint = `to share the store, let that process open it with “serve”, and connect here with @cluster/kv-client. Otherwise ${error.hint ?? ''}`
+  throw new WalError('wal/in-use', error.message, { hint, cause: error.cause })
 }

@@ -2,6 +2,7 @@
  * The whole server of one member: log, threads, store, API and listeners. They start in the order in which they need
  * each other, and close in reverse. It listens only when the store is ready.
  */
+
 import { randomBytes, randomInt } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -54,13 +55,14 @@ import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberS
 import { createBufferLatin1 } from './buffer-latin1.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
-import type { ExpvarProcessInfo } from './http/debug-vars.ts'
 import { createClientApiHandler } from './http/handler.ts'
 import type { LogLevel } from './http/local-log.ts'
+import type { ExpvarProcessInfo } from './http/member-info.ts'
 import type { MetricsText } from './http/metrics.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthHandler } from './v2/auth.ts'
+import { createAuthContext } from './v2/auth-context.ts'
 import { resetRootPassword } from './v2/auth-users.ts'
 import { createMembersHandler } from './v2/members.ts'
 
@@ -153,7 +155,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
   setMaxListeners(0, closed.signal)
   let failure: Error | undefined
   const loopDelay = createLoopDelay()
-  const closers: (() => Promise<void> | void)[] = [loopDelay.stop]
+  const closers: (() => PromiseLike<void> | void)[] = [loopDelay.stop]
   /** Runs every closer, even if some fail. */
   const closeAll = async (): Promise<void> => {
     const failures: unknown[] = []
@@ -205,8 +207,8 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       options.listen.map(({ address }) => renderListenAddress(address)).join(', '),
     )
     closers.push(refusals.stop)
-    const { handler, closeHandler, resetRoot } = assembleHandler(options, replica, log, meter, refusals)
-    closers.push(closeHandler)
+    const hasher = openHasher(options, (close) => closers.push(close))
+    const { handler, resetRoot } = assembleHandler(options, replica, hasher, refusals)
     if (options.newRootPassword !== undefined) await resetRoot(options.newRootPassword)
     const listeners: HttpListener[] = []
     // In parallel, so that each listener gets the whole grace period.
@@ -215,9 +217,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     })
     const access = accessOf(options)
     for (const { address, tls } of options.listen) {
-      const limits = options.limits ?? {}
-      const served = { listen: address, tls, access, log, limits }
-      listeners.push(await serveExchanges(handler, served))
+      listeners.push(await serveExchanges(handler, { listen: address, tls, access, log, limits: options.limits ?? {} }))
     }
     let closing: Promise<void> | undefined
     const close = (withinMs: number): Promise<void> => {
@@ -257,16 +257,12 @@ function accessOf({ access, corsOrigins = [], member }: ServerOptions): AllowedH
 function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<Pipeline> {
   const { directory, segmentSizeBytes } = options
   const member: MemberSettings = { ...defaultMember, clientUrls: [], ...options.member }
-  const location = {
-    directory,
-    identity: { ...deriveMemberAndClusterId(member), extra: randomLogIncarnationId() },
-    segmentSizeBytes,
-  }
+  const identity = { ...deriveMemberAndClusterId(member), extra: randomLogIncarnationId() }
   const founding = member.joins === undefined ? encodeInitialMembers(deriveInitialMembers(member)) : null
   const configured = { own: member.peerUrls, all: member.founders?.flat() ?? [] }
   return openPipeline({
     workerFile: options.threads === 'none' ? undefined : workerFileOf(options),
-    log: location,
+    log: { directory, identity, segmentSizeBytes },
     monotonicMs: clock.monotonicMs,
     founding,
     peerPort: options.peerPort && { ...options.peerPort, members: member.joins?.members, configured, directory },
@@ -283,8 +279,9 @@ function usualThreads({ workerFile }: ServerOptions, log: Logger): 'workers' | '
 }
 
 function workerFileOf({ workerFile = workerBesideThis() }: ServerOptions): string | URL {
-  if (workerFile === undefined || !existsSync(workerFile)) throw noWorker(String(workerFile ?? 'a bundle'))
-  return workerFile
+  if (workerFile !== undefined && existsSync(workerFile)) return workerFile
+  const message = `the store has no worker to start its threads from: ${workerFile ?? 'a bundle'}`
+  throw new KvServerError('kv-server/no-worker', message, { hint: `${workerHint}, or threads: 'none'` })
 }
 
 /** Undefined in a CommonJS bundle, which has no `import.meta.url`. */
@@ -293,20 +290,14 @@ const workerBesideThis = (): URL | undefined =>
 
 const workerHint = 'build @cluster/kv-server/worker as a file of its own and give its path as workerFile'
 
-const noWorker = (where: string): KvServerError =>
-  new KvServerError('kv-server/no-worker', `the store has no worker to start its threads from: ${where}`, {
-    hint: `${workerHint}, or threads: 'none'`,
-  })
-
 function assembleHandler(
   options: ServerOptions,
   replica: Replica,
-  log: Logger,
-  meter: Meter,
+  hasher: PasswordHasher,
   refusals: RefusedConnectionLog,
 ) {
+  const { log = silentLogger, meter, corsOrigins, serverVersion } = options
   const onFailure = (error: unknown): void => log.error('request failed', { reason: describeError(error).join('; ') })
-  const { hasher, closeHandler } = openHasher(options)
   const records = createAuthRecords(replica.store)
   const passwords = createPasswordChecker({
     hasher,
@@ -316,7 +307,6 @@ function assembleHandler(
     onFailure,
   })
   const authorizer = createAuthorizer({ replica, records, passwords })
-  const { corsOrigins, serverVersion } = options
   const handler = createClientApiHandler({
     replica,
     authorizer,
@@ -334,30 +324,21 @@ function assembleHandler(
     serverVersion,
   })
   const resetRoot = async (password: string): Promise<void> => {
-    const isReset = await resetRootPassword({ replica, records, counted: records, hasher }, byteStringOf(password))
+    const isReset = await resetRootPassword(createAuthContext(replica, records, hasher), byteStringOf(password))
     log.warn(isReset ? 'the password of root was reset' : 'no password was reset: there is no user root')
   }
-  return { handler, closeHandler, resetRoot }
+  return { handler, resetRoot }
 }
 
-function openHasher(options: ServerOptions): {
-  readonly hasher: PasswordHasher
-  readonly closeHandler: () => Promise<void>
-} {
-  if (options.threads === 'none') return { hasher: createBlockingHasher(), closeHandler: () => Promise.resolve() }
+function openHasher(options: ServerOptions, onClose: (close: () => PromiseLike<void> | void) => void): PasswordHasher {
+  if (options.threads === 'none') return createBlockingHasher()
   const file = workerFileOf(options)
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
   const hasher = createThreadHasher({ spawn })
+  onClose(() => hasher[Symbol.asyncDispose]())
   // Without a listener no client can log in, so the password hashing thread is not started.
-  const stopPreparing =
-    options.listen.length === 0 ? () => undefined : processTimers.after(prepareAfterMs, hasher.prepare)
-  return {
-    hasher,
-    closeHandler: async () => {
-      stopPreparing()
-      await hasher[Symbol.asyncDispose]()
-    },
-  }
+  if (options.listen.length > 0) onClose(processTimers.after(prepareAfterMs, hasher.prepare))
+  return hasher
 }
 
 const noMetrics = (): Promise<MetricsText> => Promise.resolve({ contentType: 'text/plain; version=0.0.4', text: '' })

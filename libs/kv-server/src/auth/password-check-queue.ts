@@ -2,26 +2,18 @@
  * A fair queue of password checks: round-robin over addresses, and over the users of each address. A client that floods
  * it with wrong passwords delays only itself.
  */
-import type { ByteString } from '@cluster/prelude'
+import { type ByteString, getOrCreate } from '@cluster/prelude'
 
-export interface PasswordCheckQueue<Task> {
-  readonly enter: (address: string, user: ByteString, task: Task) => void
-  /** Removes and returns the next task, if there is one. */
-  readonly next: () => Task | undefined
-}
-
-export function createPasswordCheckQueue<Task>(): PasswordCheckQueue<Task> {
+export function createPasswordCheckQueue<Task>() {
   // Maps keep insertion order: the first key is served next, and moves to the end if it has more tasks.
   const addresses = new Map<string, Map<ByteString, Task[]>>()
   return {
-    enter: (address, user, task) => {
-      const users = addresses.get(address) ?? new Map<ByteString, Task[]>()
-      const tasks = users.get(user) ?? []
-      tasks.push(task)
-      users.set(user, tasks)
-      addresses.set(address, users)
+    enter: (address: string, user: ByteString, task: Task): void => {
+      const users = getOrCreate(addresses, address, () => new Map())
+      getOrCreate(users, user, () => []).push(task)
     },
-    next: () => {
+    /** Removes and returns the next task, if there is one. */
+    next: (): Task | undefined => {
       for (const [address, users] of addresses) {
         addresses.delete(address)
         for (const [user, tasks] of users) {

@@ -57,13 +57,9 @@ export function createThreadHasher({ spawn, queueMax = 512 }: ThreadHasherOption
   const ask = (task: (id: number) => PasswordTask): Promise<string | boolean> => {
     if (isClosed) throw new KvServerError('kv-server/closed', 'passwords are no longer hashed: the store was closed')
     if (thread !== undefined && thread.waiters.size >= queueMax) {
-      throw new KvServerError(
-        'kv-server/too-many-passwords',
-        `${queueMax} passwords are already waiting to be hashed`,
-        {
-          hint: 'look for a client that keeps sending wrong passwords',
-        },
-      )
+      const hint = 'look for a client that keeps sending wrong passwords'
+      const message = `${queueMax} passwords are already waiting to be hashed`
+      throw new KvServerError('kv-server/too-many-passwords', message, { hint })
     }
     thread ??= start()
     const { worker, waiters } = thread

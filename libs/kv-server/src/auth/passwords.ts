@@ -81,15 +81,9 @@ type Check = {
 /**
  * Caches correct passwords as keyed digests. All others go to the hasher, and identical pending checks share one call.
  */
-export function createPasswordChecker({
-  hasher,
-  digestKey,
-  usersMax = 4096,
-  timers = processTimers,
-  monotonicMs = () => performance.now(),
-  onRefusal = () => {},
-  onFailure = () => {},
-}: PasswordCheckerOptions): PasswordChecker {
+export function createPasswordChecker(options: PasswordCheckerOptions): PasswordChecker {
+  const { hasher, digestKey, usersMax = 4096, timers = processTimers, monotonicMs = () => performance.now() } = options
+  const { onRefusal = () => {}, onFailure = () => {} } = options
   // A secret prefix is as good as an HMAC here, because the digest is never shown, and it costs a third as much.
   const key = Buffer.from(digestKey).toString('hex')
   const known = new Map<ByteString, string>()
@@ -143,11 +137,8 @@ export function createPasswordChecker({
   return {
     check(user, password, hash, source, settle) {
       // The digest includes the stored hash, so a password change invalidates the cache.
-      const digest = digestOf(
-        'sha256',
-        `${key}${user.length}:${password.length}:${user}${password}${hash ?? ''}`,
-        'base64',
-      )
+      const digested = `${key}${user.length}:${password.length}:${user}${password}${hash ?? ''}`
+      const digest = digestOf('sha256', digested, 'base64')
       if (known.get(user) === digest) return settle('right')
       const others = waiting.get(digest)
       if (others !== undefined) {

@@ -148,22 +148,16 @@ export function parseUserFields(text: ByteString): UserFields | undefined {
 }
 
 function readUser(value: GoJson): UserFields | undefined {
-  let fields: UserFields = { user: '', password: '', roles: null, grant: [], revoke: [] }
-  const set = (change: Partial<UserFields>): void => {
-    fields = { ...fields, ...change }
+  const fields: UserFields = { user: '', password: '', roles: null, grant: [], revoke: [] }
+  const set = (change: Partial<UserFields>) => Object.assign(fields, change)
+  const readers = {
+    user: stringFieldReader((user) => set({ user })),
+    password: stringFieldReader((password) => set({ password })),
+    roles: stringSliceFieldReader((roles) => set({ roles })),
+    grant: stringSliceFieldReader((grant) => set({ grant: grant ?? [] })),
+    revoke: stringSliceFieldReader((revoke) => set({ revoke: revoke ?? [] })),
   }
-  const misfit = readGoFields(
-    value,
-    {
-      user: stringFieldReader((user) => set({ user })),
-      password: stringFieldReader((password) => set({ password })),
-      roles: stringSliceFieldReader((roles) => set({ roles })),
-      grant: stringSliceFieldReader((grant) => set({ grant: grant ?? [] })),
-      revoke: stringSliceFieldReader((revoke) => set({ revoke: revoke ?? [] })),
-    },
-    'auth.User',
-  )
-  return misfit === undefined ? fields : undefined
+  return readGoFields(value, readers, 'auth.User') === undefined ? fields : undefined
 }
 
 /** Parses the first JSON value of a text as a role. Undefined if it is invalid. */
@@ -173,63 +167,30 @@ export function parseRole(text: ByteString): Role | undefined {
 }
 
 function readRole(value: GoJson): Role | undefined {
-  let role: Role = { name: '', permissions: noPermissions }
-  const misfit = readGoFields(
-    value,
-    {
-      role: stringFieldReader((name) => {
-        role = { ...role, name }
-      }),
-      permissions: (field) =>
-        readPermissions(field, role.permissions, (permissions) => {
-          role = { ...role, permissions }
-        }),
-      grant: (field) => {
-        const { grant = noPermissions, ...rest } = role
-        role = rest
-        return field.kind === 'null'
-          ? undefined
-          : readPermissions(field, grant, (read) => {
-              role = { ...role, grant: read }
-            })
-      },
-      revoke: (field) => {
-        const { revoke = noPermissions, ...rest } = role
-        role = rest
-        return field.kind === 'null'
-          ? undefined
-          : readPermissions(field, revoke, (read) => {
-              role = { ...role, revoke: read }
-            })
-      },
-    },
-    'auth.Role',
-  )
-  return misfit === undefined ? role : undefined
-}
-
-function readPermissions(
-  value: GoJson,
-  before: Permissions,
-  take: (permissions: Permissions) => void,
-): ReturnType<FieldReader> {
-  let permissions = before
-  const lists: FieldReader = (field) =>
-    readGoFields(
-      field,
-      {
-        read: stringSliceFieldReader((read) => {
-          permissions = { ...permissions, read }
-        }),
-        write: stringSliceFieldReader((write) => {
-          permissions = { ...permissions, write }
-        }),
-      },
-      'auth.RWPermission',
-    )
-  const misfit = readGoFields(value, { kv: lists }, 'auth.Permissions')
-  take(permissions)
-  return misfit
+  const role: { -readonly [Field in keyof Role]: Role[Field] } = { name: '', permissions: noPermissions }
+  const permissionsReader =
+    (key: 'permissions' | 'grant' | 'revoke'): FieldReader =>
+    (field) => {
+      // `grant` and `revoke` are pointers in Go, which `null` resets.
+      if (key !== 'permissions' && field.kind === 'null') {
+        delete role[key]
+        return undefined
+      }
+      const permissions = { ...(role[key] ?? noPermissions) }
+      role[key] = permissions
+      const lists = {
+        read: stringSliceFieldReader((read) => Object.assign(permissions, { read })),
+        write: stringSliceFieldReader((write) => Object.assign(permissions, { write })),
+      }
+      return readGoFields(field, { kv: (kv) => readGoFields(kv, lists, 'auth.RWPermission') }, 'auth.Permissions')
+    }
+  const readers = {
+    role: stringFieldReader((name) => Object.assign(role, { name })),
+    permissions: permissionsReader('permissions'),
+    grant: permissionsReader('grant'),
+    revoke: permissionsReader('revoke'),
+  }
+  return readGoFields(value, readers, 'auth.Role') === undefined ? role : undefined
 }
 
 function decodeUser(json: ByteString): User | undefined {

@@ -109,16 +109,12 @@ function foundersOf(places: readonly Registration[]): TokenDiscoveryResult['foun
     const name = value.replace(/=.*/, '')
     const urls = value.split(',').map((pair) => pair.slice(name.length + 1))
     if (!urls.every((url) => /^https?:/.test(url) && URL.canParse(url))) {
-      throw discoveryFailedError(
-        `the key ${excerpt(id)} is not NAME=URL`,
-        'delete that key, or use a new discovery URL',
-      )
+      const hint = 'delete that key, or use a new discovery URL'
+      throw discoveryFailedError(`the key ${excerpt(id)} is not NAME=URL`, hint)
     }
     if (names.has(name)) {
-      throw discoveryFailedError(
-        'discovery: found duplicate name',
-        `two members are called ${excerpt(name)}: give each its own --name`,
-      )
+      const hint = `two members are called ${excerpt(name)}: give each its own --name`
+      throw discoveryFailedError('discovery: found duplicate name', hint)
     }
     names.add(name)
     return urls

@@ -80,13 +80,8 @@ export async function decideMemberOrProxy(options: MemberOrProxyOptions): Promis
 
 const tokenOf = (source: InitialClusterSource) => (source.kind === 'token' ? { clusterToken: source.url } : {})
 
-function memberAgain({
-  directory,
-  peerUrls,
-  source,
-  intent,
-  log = silentLogger,
-}: MemberOrProxyOptions): MemberOrProxyRole {
+function memberAgain(options: MemberOrProxyOptions): MemberOrProxyRole {
+  const { directory, peerUrls, source, intent, log = silentLogger } = options
   if (hasProxyDirectory(directory)) {
     throw new KvServerError('kv-server/data-directory', 'invalid datadir. Both member and proxy directories exist.', {
       hint: `to start the member, delete ${join(directory, 'proxy')}`,

@@ -1,19 +1,19 @@
 /** `/new?size=N`, as on discovery.etcd.io: creates a discovery directory for N members, and answers with its URL. */
+
 import { randomBytes } from 'node:crypto'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
-import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
+import { respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
+import { createCommand } from '../replica/commands.ts'
 import type { Replica } from '../replica/replica.ts'
 import { describeProposalFailure } from '../v2/errors.ts'
 
 export const newDiscoveryTokenPath = '/new'
 
-const methods = ['GET', 'PUT', 'POST']
 const registryKey = '/_etcd/registry'
 
 /** Serves `/new`, which creates a discovery token. The client needs write permission for the token's key. */
 export function createDiscoveryTokenHandler(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
   return (exchange, _path, query) => {
-    if (!methods.includes(exchange.method)) return respondMethodNotAllowed(exchange, methods.join())
     const form = Buffer.from(exchange.body.subarray(0, 1024)).toString()
     const size = new URLSearchParams(`${form}&${query}`).get('size') ?? '3'
     if (!/^[1-9]\d?$/.test(size)) return respondPlainError(exchange, 400, 'size must be a number from 1 to 99\n')
@@ -27,8 +27,7 @@ export function createDiscoveryTokenHandler(replica: Pick<Replica, 'propose'>, a
     const key = `${directory}/_config/size`
     authorizer.check(exchange, { kind: 'key', key, isWrite: true, isRecursive: false }, (permission) => {
       if (permission !== 'allowed') return respondNoPermission(exchange, permission)
-      const path = `/1${key}`
-      replica.propose({ kind: 'create', path, value: size, isDirectory: false, deadlineMs: undefined }, (settled) => {
+      replica.propose(createCommand(`/1${key}`, size), (settled) => {
         if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return respondText(exchange, 200, url)
         const why =
           settled.kind === 'failed' ? describeProposalFailure(settled.failure) : `${registryKey} is no directory`

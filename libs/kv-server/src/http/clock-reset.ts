@@ -3,11 +3,10 @@ import { byteStringOf, describeError, isClusterError } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'
 import { resetClock } from '../replica/reset-clock.ts'
 import type { Authorizer, RouteHandler } from './api-ports.ts'
-import { respondJson, respondJsonError, respondMethodNotAllowed, respondNoPermission } from './plain-answers.ts'
+import { respondJson, respondJsonError, respondNoPermission } from './plain-answers.ts'
 
 export function createClockResetHandler(replica: Replica, authorizer: Authorizer): RouteHandler {
   return (exchange) => {
-    if (exchange.method !== 'POST') return respondMethodNotAllowed(exchange, 'POST')
     authorizer.check(exchange, { kind: 'root' }, (permission) => {
       if (permission !== 'allowed') return respondNoPermission(exchange, permission)
       resetClock(replica).then(

@@ -10,19 +10,23 @@ import { type ClientAccessFilter, createValueLookup } from '../auth/gate.ts'
 import { createDiscoveryTokenHandler, newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeysHandler } from '../v2/keys.ts'
-import { respondMachines } from '../v2/machines.ts'
 import { decodeEscapes, hasControlCharacter, isCleanUnescapedPath, respondMoved } from '../v2/paths.ts'
 import { createStatsHandlers } from '../v2/stats.ts'
 import type { Authorizer, RouteHandler } from './api-ports.ts'
 import { createClockResetHandler } from './clock-reset.ts'
 import { createCors } from './cors.ts'
-import { type ExpvarProcessInfo, respondDebugVars } from './debug-vars.ts'
 import { createHealthHandler } from './health.ts'
 import { handleSetLogLevel, type LogLevel } from './local-log.ts'
+import {
+  type ExpvarProcessInfo,
+  etcdVersion,
+  respondDebugVars,
+  respondMachines,
+  respondStatus,
+  respondVersion,
+} from './member-info.ts'
 import { createApiMetrics, type MetricsText, respondMetrics } from './metrics.ts'
-import { respondBadRequest, respondJsonError, respondNotFound } from './plain-answers.ts'
-import { respondStatus } from './status.ts'
-import { etcdVersion, respondVersion } from './version.ts'
+import { respondBadRequest, respondJsonError, respondMethodNotAllowed, respondNotFound } from './plain-answers.ts'
 
 export type ClientApiHandlerOptions = {
   readonly replica: Replica
@@ -52,41 +56,26 @@ export type ClientApiHandlerOptions = {
 }
 
 /** Answers every request on the client port. */
-export function createClientApiHandler({
-  replica,
-  authorizer,
-  gate,
-  members,
-  auth,
-  name,
-  renderMetrics,
-  meter = silentMeter,
-  setLogLevel,
-  processFacts,
-  corsOrigins = [],
-  serverVersion = etcdVersion,
-  utcOffsetMinutes = (timeMs) => -new Date(timeMs).getTimezoneOffset(),
-  healthTimeoutMs,
-  timers = processTimers,
-}: ClientApiHandlerOptions): ExchangeHandler {
-  const metrics = createApiMetrics(meter)
+export function createClientApiHandler(options: ClientApiHandlerOptions): ExchangeHandler {
+  const { replica, authorizer, gate, members, auth, name, renderMetrics, setLogLevel, processFacts } = options
+  const { serverVersion = etcdVersion, utcOffsetMinutes = localUtcOffsetMinutes, timers = processTimers } = options
+  const metrics = createApiMetrics(options.meter ?? silentMeter)
   const keys = createKeysHandler({ replica, authorizer, gate, timers, events: metrics })
   const stats = createStatsHandlers({ replica, name, utcOffsetMinutes })
-  const health = createHealthHandler({ timeoutMs: healthTimeoutMs, replica, timers })
-  const withOrigin = createCors(corsOrigins)
+  const withOrigin = createCors(options.corsOrigins ?? [])
 
   const routes: ReadonlyMap<ByteString, RouteHandler> = new Map<ByteString, RouteHandler>([
-    ['/version', (exchange) => respondVersion(exchange, replica.store, serverVersion)],
-    ['/health', health],
-    ['/status', (exchange) => respondStatus(exchange, replica)],
-    ['/clock/reset', createClockResetHandler(replica, authorizer)],
-    [newDiscoveryTokenPath, createDiscoveryTokenHandler(replica, authorizer)],
-    ['/v2/machines', (exchange) => respondMachines(exchange, replica.store)],
-    ['/v2/stats/self', stats.self],
-    ['/v2/stats/leader', stats.leader],
-    ['/v2/stats/store', stats.store],
-    ['/debug/vars', (exchange) => respondDebugVars(exchange, replica, processFacts)],
-    ['/config/local/log', (exchange) => handleSetLogLevel(exchange, setLogLevel)],
+    ['/version', allow(['GET'], (exchange) => respondVersion(exchange, replica, serverVersion))],
+    ['/health', allow(['GET'], createHealthHandler(replica, timers, options.healthTimeoutMs))],
+    ['/status', allow(['GET'], (exchange) => respondStatus(exchange, replica))],
+    ['/clock/reset', allow(['POST'], createClockResetHandler(replica, authorizer))],
+    [newDiscoveryTokenPath, allow(['GET', 'PUT', 'POST'], createDiscoveryTokenHandler(replica, authorizer))],
+    ['/v2/machines', allow(['GET', 'HEAD'], (exchange) => respondMachines(exchange, replica))],
+    ['/v2/stats/self', allow(['GET'], stats.self)],
+    ['/v2/stats/leader', allow(['GET'], stats.leader)],
+    ['/v2/stats/store', allow(['GET'], stats.store)],
+    ['/debug/vars', allow(['GET'], (exchange) => respondDebugVars(exchange, replica, processFacts))],
+    ['/config/local/log', allow(['PUT'], (exchange) => handleSetLogLevel(exchange, setLogLevel))],
     [
       '/metrics',
       (exchange) => {
@@ -143,6 +132,14 @@ export function createClientApiHandler({
     else respondMoved(exchange, cleaned, query)
   }
 }
+
+/** Restricts a handler to these methods; all others are answered with 405. */
+function allow(methods: readonly string[], serve: RouteHandler): RouteHandler {
+  return (exchange, path, query) =>
+    methods.includes(exchange.method) ? serve(exchange, path, query) : respondMethodNotAllowed(exchange, methods.join())
+}
+
+const localUtcOffsetMinutes = (timeMs: number): number => -new Date(timeMs).getTimezoneOffset()
 
 /** The decoded path, or undefined if it is invalid. */
 export function decodePath(sent: ByteString): ByteString | undefined {

@@ -2,42 +2,24 @@
 import { parseFirstGoJson, readGoFields, stringFieldReader } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { respondJsonError, respondMethodNotAllowed } from './plain-answers.ts'
+import { respondJsonError } from './plain-answers.ts'
 import { bodyText } from './request-body.ts'
 
-/** etcd's log levels, from least to most verbose. */
-export type LogLevel = 'critical' | 'error' | 'warning' | 'notice' | 'info' | 'debug' | 'trace'
+/** etcd's log levels, from least to most verbose, with the accepted spellings of each. */
+const levels = [
+  { level: 'critical', spellings: ['CRITICAL', 'C'] },
+  { level: 'error', spellings: ['ERROR', 'E', '0'] },
+  { level: 'warning', spellings: ['WARNING', 'W', '1'] },
+  { level: 'notice', spellings: ['NOTICE', 'N', '2'] },
+  { level: 'info', spellings: ['INFO', 'I', '3'] },
+  { level: 'debug', spellings: ['DEBUG', 'D', '4'] },
+  { level: 'trace', spellings: ['TRACE', 'T', '5'] },
+] as const
 
-/** The accepted spellings of each level, including digits. */
-const levels: Readonly<Record<string, LogLevel>> = {
-  CRITICAL: 'critical',
-  C: 'critical',
-  ERROR: 'error',
-  E: 'error',
-  '0': 'error',
-  WARNING: 'warning',
-  W: 'warning',
-  '1': 'warning',
-  NOTICE: 'notice',
-  N: 'notice',
-  '2': 'notice',
-  INFO: 'info',
-  I: 'info',
-  '3': 'info',
-  DEBUG: 'debug',
-  D: 'debug',
-  '4': 'debug',
-  TRACE: 'trace',
-  T: 'trace',
-  '5': 'trace',
-}
+export type LogLevel = (typeof levels)[number]['level']
 
 /** Parses `{"Level":"INFO"}` and passes the level to `setLevel`. */
 export function handleSetLogLevel(exchange: Exchange, setLevel: (level: LogLevel) => void): void {
-  if (exchange.method !== 'PUT') {
-    respondMethodNotAllowed(exchange, 'PUT')
-    return
-  }
   let name: ByteString = ''
   const body = bodyText(exchange)
   if (body === undefined) return
@@ -49,7 +31,7 @@ export function handleSetLogLevel(exchange: Exchange, setLevel: (level: LogLevel
     respondJsonError(exchange, 400, 'Invalid json body')
     return
   }
-  const level = levels[name.toUpperCase()]
+  const level = levels.find(({ spellings }) => spellings.some((one) => one === name.toUpperCase()))?.level
   if (level === undefined) {
     respondJsonError(exchange, 400, `Invalid log level ${name}`)
     return

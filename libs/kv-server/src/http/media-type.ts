@@ -10,7 +10,15 @@ export type MediaType = {
   readonly error: string | undefined
 }
 
-const tokenStart = /^[!#$%&'*+\-.0-9A-Z^_`a-z{|}~]*/
+const token = /[!#$%&'*+\-.0-9A-Z^_`a-z{|}~]+/.source
+const spaces = /[\t\n\v\f\r ]*/.source
+/** A backslash escapes only characters that are not allowed in a token. */
+const special = /[()<>@,;:\\"/[\]?=]/.source
+const quoted = String.raw`"(?:\\${special}|\\(?!${special})|[^"\\\r\n])*"`
+
+const tokenStart = new RegExp(`^${token}`)
+/** `; name=value`, with the name as its group. */
+const parameterStart = new RegExp(`^;${spaces}(${token})${spaces}=${spaces}(?:${quoted}|${token})`)
 
 /** Splits a token off the beginning of `text`. */
 const takeToken = (text: string): string => tokenStart.exec(text)?.[0] ?? ''
@@ -41,41 +49,14 @@ function checkType(type: string): string | undefined {
 function parseParameters(type: string, text: string): MediaType {
   const seen = new Set<string>()
   for (let rest = trimStart(text); rest !== ''; rest = trimStart(rest)) {
-    const parameter = takeParameter(rest)
-    if (parameter === undefined) {
+    const [parameter = '', name] = parameterStart.exec(rest) ?? []
+    if (name === undefined) {
       // One trailing semicolon is allowed.
       return trim(rest) === ';' ? { type, error: undefined } : { type, error: 'mime: invalid media parameter' }
     }
-    if (seen.has(parameter.name)) return { type: '', error: 'mime: duplicate parameter name' }
-    seen.add(parameter.name)
-    rest = parameter.rest
+    if (seen.has(name.toLowerCase())) return { type: '', error: 'mime: duplicate parameter name' }
+    seen.add(name.toLowerCase())
+    rest = rest.slice(parameter.length)
   }
   return { type, error: undefined }
-}
-
-type Parameter = { readonly name: string; readonly rest: string }
-
-function takeParameter(text: string): Parameter | undefined {
-  if (!text.startsWith(';')) return undefined
-  const afterSemicolon = trimStart(text.slice(1))
-  const name = takeToken(afterSemicolon)
-  const afterName = trimStart(afterSemicolon.slice(name.length))
-  if (name === '' || !afterName.startsWith('=')) return undefined
-  const start = trimStart(afterName.slice(1))
-  const size = start.startsWith('"') ? quotedSize(start) : takeToken(start).length
-  return size === 0 ? undefined : { name: name.toLowerCase(), rest: start.slice(size) }
-}
-
-/**
- * The length of the quoted string at the start of `text`; 0 if it is unterminated. A backslash escapes only characters
- * that are not allowed in a token.
- */
-function quotedSize(text: string): number {
-  for (let at = 1; at < text.length; at += 1) {
-    const character = text.charAt(at)
-    if (character === '"') return at + 1
-    if (character === '\r' || character === '\n') return 0
-    if (character === '\\' && at + 1 < text.length && '()<>@,;:\\"/[]?='.includes(text.charAt(at + 1))) at += 1
-  }
-  return 0
 }

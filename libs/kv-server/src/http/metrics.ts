@@ -9,13 +9,8 @@ import type { KeysMetricsHooks } from '../v2/keys.ts'
 /** The rendered metrics and their content type. */
 export type MetricsText = { readonly contentType: string; readonly text: string }
 
-export type ApiMetrics = KeysMetricsHooks & {
-  /** Adds the counts since the last flush to the meter. */
-  readonly flush: () => void
-}
-
-/** Counts keys requests. */
-export function createApiMetrics(meter: Meter): ApiMetrics {
+/** Counts keys requests. `flush` adds the counts since the last flush to the meter. */
+export function createApiMetrics(meter: Meter): KeysMetricsHooks & { readonly flush: () => void } {
   const received = meter.counter('etcd_http_received_total', 'Keys requests that were understood and allowed', [
     'method',
   ])

@@ -1,8 +1,10 @@
 /** The replica's list of members, kept as records in the store, where etcd keeps it. */
+
 import type { Command, Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
 import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/parts'
+import type { LogEntry } from '@cluster/wal'
 import {
   addMemberCommand,
   deleteTombstoneCommand,
@@ -59,15 +61,7 @@ function commandsOf(change: LoggedMembershipChange): readonly Command[] {
 /**
  * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
  */
-export function entryToMemberCommands({
-  index,
-  kind,
-  data,
-}: {
-  readonly index: number
-  readonly kind: number
-  readonly data: Uint8Array
-}): readonly Command[] {
+export function entryToMemberCommands({ index, kind, data }: Omit<LogEntry, 'term'>): readonly Command[] {
   if (kind === entryKind.configuration) {
     const asked = decodeMembershipChange(data)
     return asked === undefined ? [] : commandsOf(asked)

@@ -25,11 +25,8 @@ export type RunningReplica = Running<Command, StoreCommandResult> & Pick<Replica
  *
  * @throws KvServerError, or the error from opening the log
  */
-export async function startStoreReplica({
-  storeOptions = {},
-  codec,
-  ...options
-}: StoreReplicaOptions): Promise<RunningReplica> {
+export async function startStoreReplica(given: StoreReplicaOptions): Promise<RunningReplica> {
+  const { storeOptions = {}, codec, ...options } = given
   const store = createStore(storeOptions)
   const nodes = options.meter.gauge('kv_tree_nodes', 'Nodes in the tree, directories included')
   const machine = createStoreStateMachine(store, storeOptions)

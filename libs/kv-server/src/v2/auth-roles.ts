@@ -11,18 +11,12 @@ import {
   internalErrorResponse,
   invalidJsonResponse,
 } from './auth-answer.ts'
-import {
-  type AuthContext,
-  type AuthRequest,
-  awaitLinearizableRead,
-  createAuthRecord,
-  deleteAuthRecord,
-  isMalformedQueryString,
-  updateAuthRecord,
-} from './auth-context.ts'
+import { type AuthContext, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
 
-/** GET of all roles. */
-export async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
+export const roleListResource: AuthResource = { GET: listRoles }
+export const roleResource: AuthResource = { GET: showRole, PUT: putRole, DELETE: deleteRole }
+
+async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.roleNames()
   if (isMalformedQueryString(query)) return internalErrorResponse
   const roles: ByteString[] = []
@@ -34,24 +28,12 @@ export async function listRoles({ counted }: AuthContext, { query }: AuthRequest
   return authJsonResponse(200, `{"roles":[${roles.join()}]}`)
 }
 
-/** GET, PUT and DELETE of one role. */
-export function serveRole(context: AuthContext, request: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
-  switch (request.method) {
-    case 'GET':
-      return showRole(context, name)
-    case 'PUT':
-      return putRole(context, request, name)
-    default:
-      return deleteRole(context, name)
-  }
-}
-
-async function showRole({ counted }: AuthContext, name: ByteString): Promise<AuthApiResponse> {
+async function showRole({ counted }: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
   const role = counted.roleOf(name)
   return role === undefined ? notFound(name) : authJsonResponse(200, renderRole(role))
 }
 
-async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
+async function putRole(context: AuthContext, { name, body }: AuthRequest): Promise<AuthApiResponse> {
   const role = parseRole(body)
   if (role === undefined) return invalidJsonResponse
   if (role.name !== name) return httpErrorResponse(400, 'Role JSON name does not match the name in the URL')
@@ -65,7 +47,7 @@ async function putRole(context: AuthContext, { body }: AuthRequest, name: ByteSt
 
 async function createRole(context: AuthContext, role: Role): Promise<AuthApiResponse> {
   if (role.name === rootUserName) return isRootRole
-  const outcome = await createAuthRecord(context, rolePath(role.name), renderRole(role))
+  const outcome = await context.create(rolePath(role.name), renderRole(role))
   if (outcome.kind !== 'refused') return authJsonResponse(201, renderRole(role))
   return outcome.code === 105 ? authErrorResponse(409, `Role ${role.name} already exists.`) : internalErrorResponse
 }
@@ -73,12 +55,11 @@ async function createRole(context: AuthContext, role: Role): Promise<AuthApiResp
 async function changeRole(context: AuthContext, change: Role): Promise<AuthApiResponse> {
   const { name } = change
   if (name === rootUserName) return isRootRole
-  await awaitLinearizableRead(context, rolePath(name))
-  const role = context.records.roleOf(name)
+  const role = await context.readRole(name)
   if (role === undefined) return notFound(name)
   const updated = updateRole(role, change)
   if (!updated.ok) return refuseChange(updated.error)
-  const outcome = await updateAuthRecord(context, rolePath(name), renderRole(updated.value))
+  const outcome = await context.update(rolePath(name), renderRole(updated.value))
   return outcome.kind !== 'refused' ? authJsonResponse(200, renderRole(updated.value)) : notFound(name)
 }
 
@@ -93,9 +74,9 @@ function refuseChange(refusal: RoleUpdateError): AuthApiResponse {
   }
 }
 
-async function deleteRole(context: AuthContext, name: ByteString): Promise<AuthApiResponse> {
+async function deleteRole(context: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
   if (name === rootUserName) return isRootRole
-  const outcome = await deleteAuthRecord(context, rolePath(name))
+  const outcome = await context.delete(rolePath(name))
   return outcome.kind !== 'refused' ? emptyAuthResponse : authErrorResponse(404, `Role ${name} doesn't exist.`)
 }
 

@@ -1,5 +1,5 @@
 /** `/v2/auth/users`: list, show, create, change and delete users (docs/rules/etcd-v2.md §4.3). */
-import { type Role, rootUserName, type User, type UserUpdateError, updateUser, withRootRole } from '@cluster/auth'
+import { type Role, rootUserName, type UserUpdateError, updateUser, withRootRole } from '@cluster/auth'
 import type { ByteString } from '@cluster/prelude'
 import {
   encodeUser,
@@ -18,18 +18,13 @@ import {
   internalErrorResponse,
   invalidJsonResponse,
 } from './auth-answer.ts'
-import {
-  type AuthContext,
-  type AuthRequest,
-  awaitLinearizableRead,
-  createAuthRecord,
-  deleteAuthRecord,
-  isMalformedQueryString,
-  updateAuthRecord,
-} from './auth-context.ts'
+import { type AuthContext, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
 
-/** GET of all users: roles that do not exist are left out. */
-export async function listUsers({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
+export const userListResource: AuthResource = { GET: listUsers }
+export const userResource: AuthResource = { GET: showUser, PUT: putUser, DELETE: deleteUser }
+
+/** Roles that do not exist are left out. */
+async function listUsers({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.userNames()
   if (isMalformedQueryString(query)) return internalErrorResponse
   const users: ByteString[] = []
@@ -42,20 +37,8 @@ export async function listUsers({ counted }: AuthContext, { query }: AuthRequest
   return authJsonResponse(200, `{"users":${users.length === 0 ? 'null' : `[${users.join()}]`}}`)
 }
 
-/** GET, PUT and DELETE of one user. */
-export function serveUser(context: AuthContext, request: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
-  switch (request.method) {
-    case 'GET':
-      return showUser(context, request, name)
-    case 'PUT':
-      return putUser(context, request, name)
-    default:
-      return deleteUser(context, name)
-  }
-}
-
 /** Fails at the first of the user's roles that does not exist. */
-async function showUser({ counted }: AuthContext, { query }: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
+async function showUser({ counted }: AuthContext, { name, query }: AuthRequest): Promise<AuthApiResponse> {
   const user = counted.userOf(name)
   if (user === undefined) return notFound(name)
   if (isMalformedQueryString(query)) return internalErrorResponse
@@ -68,7 +51,7 @@ async function showUser({ counted }: AuthContext, { query }: AuthRequest, name: 
   return authJsonResponse(200, renderUserWithRoles(user.name, roles))
 }
 
-async function putUser(context: AuthContext, { body }: AuthRequest, name: ByteString): Promise<AuthApiResponse> {
+async function putUser(context: AuthContext, { name, body }: AuthRequest): Promise<AuthApiResponse> {
   const fields = parseUserFields(body)
   if (fields === undefined) return invalidJsonResponse
   if (fields.user !== name) return httpErrorResponse(400, 'User JSON name does not match the name in the URL')
@@ -80,7 +63,7 @@ async function putUser(context: AuthContext, { body }: AuthRequest, name: ByteSt
   // A request with `roles` always creates the user, and is answered with 200:
   // tools/vectors/sets/etcd-v2/auth-users.json
   if (hasRoles) return createUser(context, fields, 200)
-  const existing = await readUser(context, name)
+  const existing = await context.readUser(name)
   return existing === undefined ? createUser(context, fields, 201) : changeUser(context, fields)
 }
 
@@ -89,19 +72,19 @@ async function createUser(context: AuthContext, fields: UserFields, status: numb
   if (password === '') return authErrorResponse(400, `Cannot create user ${name} with an empty password`)
   const passwordHash = await context.hasher.hash(password)
   const user = withRootRole({ name, passwordHash, roles: fields.roles })
-  const outcome = await createAuthRecord(context, userPath(name), encodeUser(user))
+  const outcome = await context.create(userPath(name), encodeUser(user))
   if (outcome.kind !== 'refused') return authJsonResponse(status, renderUser(user))
   return outcome.code === 105 ? authErrorResponse(409, `User ${name} already exists.`) : internalErrorResponse
 }
 
 async function changeUser(context: AuthContext, fields: UserFields): Promise<AuthApiResponse> {
   const { user: name, password, grant, revoke } = fields
-  const user = await readUser(context, name)
+  const user = await context.readUser(name)
   if (user === undefined) return notFound(name)
   const change = { grant, revoke, ...(password === '' ? {} : { passwordHash: await context.hasher.hash(password) }) }
   const updated = updateUser(user, change)
   if (!updated.ok) return refuseChange(name, updated.error)
-  const outcome = await updateAuthRecord(context, userPath(name), encodeUser(updated.value))
+  const outcome = await context.update(userPath(name), encodeUser(updated.value))
   return outcome.kind !== 'refused' ? authJsonResponse(200, renderUser(updated.value)) : notFound(name)
 }
 
@@ -124,18 +107,13 @@ function refuseChange(name: ByteString, refusal: UserUpdateError): AuthApiRespon
   }
 }
 
-async function deleteUser(context: AuthContext, name: ByteString): Promise<AuthApiResponse> {
+async function deleteUser(context: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
   if (context.counted.isEnabled && name === rootUserName) {
     return authErrorResponse(403, 'Cannot delete root user while auth is enabled.')
   }
-  const outcome = await deleteAuthRecord(context, userPath(name))
+  const outcome = await context.delete(userPath(name))
   // Unlike the message for a read, this one has no full stop: tools/vectors/sets/etcd-v2/auth-users.json
   return outcome.kind !== 'refused' ? emptyAuthResponse : authErrorResponse(404, `User ${name} does not exist`)
-}
-
-async function readUser(context: AuthContext, name: ByteString): Promise<User | undefined> {
-  await awaitLinearizableRead(context, userPath(name))
-  return context.records.userOf(name)
 }
 
 const notFound = (name: ByteString): AuthApiResponse => authErrorResponse(404, `User ${name} does not exist.`)

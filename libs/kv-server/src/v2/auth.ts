@@ -2,10 +2,9 @@
  * `/v2/auth/…`: chooses what serves a path, checks rights, and answers (docs/rules/etcd-v2.md §4.2, §4.3). Order of
  * checks: path, method, rights, the rest.
  */
-import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
-import { type AuthRecords, countAuthReadsInStats } from '../auth/records.ts'
+import type { AuthRecords } from '../auth/records.ts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import {
   respondJsonError,
@@ -17,10 +16,10 @@ import { bodyText } from '../http/request-body.ts'
 import { NotCommittedError } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 import { type AuthApiResponse, httpErrorResponse, internalErrorResponse } from './auth-answer.ts'
-import type { AuthContext, AuthRequest } from './auth-context.ts'
-import { serveEnable } from './auth-enable.ts'
-import { listRoles, serveRole } from './auth-roles.ts'
-import { listUsers, serveUser } from './auth-users.ts'
+import { type AuthResource, createAuthContext } from './auth-context.ts'
+import { authEnableResource } from './auth-enable.ts'
+import { roleListResource, roleResource } from './auth-roles.ts'
+import { userListResource, userResource } from './auth-users.ts'
 import { describeProposalFailure } from './errors.ts'
 
 export type AuthHandlerOptions = {
@@ -35,36 +34,35 @@ export type AuthHandlerOptions = {
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
 export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
-  const context: AuthContext = { replica, records, counted: countAuthReadsInStats(records, replica.store), hasher }
+  const context = createAuthContext(replica, records, hasher)
   const inTurn = createTurns()
 
-  const run = (exchange: Exchange, resource: Resource, query: string): void => {
-    const body = bodyText(exchange)
-    if (body === undefined) return
-    const request = { method: exchange.method, query, body }
-    const answered =
-      request.method === 'GET' ? resource.serve(context, request) : inTurn(() => resource.serve(context, request))
-    void answered
-      .catch((error: unknown) => {
-        onFailure(error)
-        return answerToFailure(error)
-      })
-      .then(({ status, body: answerBody }) => {
-        const clusterId = `X-Etcd-Cluster-Id: ${replica.status.clusterId}\r\n`
-        exchange.respond(status, `Content-Type: application/json\r\n${clusterId}`, answerBody)
-      })
-  }
-
   return (exchange, path, query) => {
-    const resource = resourceOf(path)
+    const { method } = exchange
+    const { resource, name = '' } = routeOf(path)
     if (resource === undefined) return respondNotFound(exchange)
-    if (resource === 'invalid') return respondJsonError(exchange, 400, 'Invalid path')
-    if (!resource.methods.includes(exchange.method)) {
-      return respondMethodNotAllowed(exchange, resource.methods.join())
+    if (name.includes('/')) return respondJsonError(exchange, 400, 'Invalid path')
+    const serve = Object.hasOwn(resource, method) ? resource[method] : undefined
+    if (serve === undefined) return respondMethodNotAllowed(exchange, Object.keys(resource).join())
+
+    const run = (): void => {
+      const body = bodyText(exchange)
+      if (body === undefined) return
+      const answer = () => serve(context, { name, query, body })
+      void (method === 'GET' ? answer() : inTurn(answer))
+        .catch((error: unknown) => {
+          onFailure(error)
+          return answerToFailure(error)
+        })
+        .then(({ status, body: answerBody }) => {
+          const clusterId = `X-Etcd-Cluster-Id: ${replica.status.clusterId}\r\n`
+          exchange.respond(status, `Content-Type: application/json\r\n${clusterId}`, answerBody)
+        })
     }
-    if (resource.isOpenToRead && exchange.method === 'GET') return run(exchange, resource, query)
+    // Reading the auth flag needs no permission.
+    if (resource === authEnableResource && method === 'GET') return run()
     authorizer.check(exchange, { kind: 'root' }, (permission) => {
-      if (permission === 'allowed') run(exchange, resource, query)
+      if (permission === 'allowed') run()
       else respondNoPermission(exchange, permission)
     })
   }
@@ -76,26 +74,13 @@ const answerToFailure = (error: unknown): AuthApiResponse =>
     ? httpErrorResponse(500, describeProposalFailure(error.failure))
     : internalErrorResponse
 
-type Resource = {
-  readonly methods: readonly string[]
-  /** GET needs no permission. */
-  readonly isOpenToRead: boolean
-  readonly serve: (context: AuthContext, request: AuthRequest) => Promise<AuthApiResponse>
-}
-
-function resourceOf(path: ByteString): Resource | 'invalid' | undefined {
-  const methods = ['GET', 'PUT', 'DELETE']
-  if (path === '/v2/auth/enable') return { methods, isOpenToRead: true, serve: serveEnable }
+function routeOf(path: ByteString): { readonly resource?: AuthResource; readonly name?: ByteString } {
+  if (path === '/v2/auth/enable') return { resource: authEnableResource }
   // The trailing slash does not count.
-  const [, collection, name] = /^\/v2\/auth\/(users|roles)(?:\/(.*?)\/?)?$/s.exec(path) ?? []
-  if (collection === undefined) return undefined
-  const isUsers = collection === 'users'
-  if (name === undefined || name === '') {
-    return { methods: ['GET'], isOpenToRead: false, serve: isUsers ? listUsers : listRoles }
-  }
-  if (name.includes('/')) return 'invalid'
-  const serve = isUsers ? serveUser : serveRole
-  return { methods, isOpenToRead: false, serve: (context, request) => serve(context, request, name) }
+  const [, collection, name = ''] = /^\/v2\/auth\/(users|roles)(?:\/(.*?)\/?)?$/s.exec(path) ?? []
+  if (collection === 'users') return { resource: name === '' ? userListResource : userResource, name }
+  if (collection === 'roles') return { resource: name === '' ? roleListResource : roleResource, name }
+  return {}
 }
 
 /** Serializes changes, because two concurrent read-modify-writes could undo each other's grants. */

@@ -47,33 +47,21 @@ export function renderError(code: StoreErrorCode | ApiErrorCode, cause: ByteStri
   return `{"errorCode":${code},"message":"${table[code].message}",${shown}"index":${index}}\n`
 }
 
-/** The `cause` text of etcd's error 300 (Raft Internal Error) for a failed proposal. */
-export function describeProposalFailure(failure: ProposalFailure): string {
-  switch (failure) {
-    case 'timeout':
-      return 'etcdserver: request timed out'
-    case 'timeout-leader-lost':
-      return 'etcdserver: request timed out, possibly due to previous leader failure'
-    case 'timeout-connection-lost':
-      return 'etcdserver: request timed out, possibly due to connection lost'
-    case 'aborted':
-      return 'etcdserver: request cancelled'
-    case 'stopped':
-      return 'etcdserver: server stopped'
-    // The texts below are from etcd 3, because 2.3 has no such limits. The code stays 300, which clients retry or
-    // report.
-    case 'no-space':
-      return 'etcdserver: no space'
-    case 'too-many':
-      return 'etcdserver: too many requests'
-    case 'too-large':
-      return 'etcdserver: request is too large'
-    case 'not-encodable':
-      return 'etcdserver: request cannot be written to the log'
-    default:
-      return failure satisfies never
-  }
+const proposalFailures: Readonly<Record<ProposalFailure, string>> = {
+  timeout: 'etcdserver: request timed out',
+  'timeout-leader-lost': 'etcdserver: request timed out, possibly due to previous leader failure',
+  'timeout-connection-lost': 'etcdserver: request timed out, possibly due to connection lost',
+  aborted: 'etcdserver: request cancelled',
+  stopped: 'etcdserver: server stopped',
+  // The texts below are from etcd 3, because 2.3 has no such limits. The code stays 300, which clients retry or report.
+  'no-space': 'etcdserver: no space',
+  'too-many': 'etcdserver: too many requests',
+  'too-large': 'etcdserver: request is too large',
+  'not-encodable': 'etcdserver: request cannot be written to the log',
 }
+
+/** The `cause` text of etcd's error 300 (Raft Internal Error) for a failed proposal. */
+export const describeProposalFailure = (failure: ProposalFailure): string => proposalFailures[failure]
 
 /** Answers with a v2 error. `headStart` holds the header lines that all keys answers share, up to the index. */
 export function respondError(

@@ -10,25 +10,9 @@ import { serverLimits } from '../limits.ts'
 import { decodeEscapes } from './paths.ts'
 
 /** The first value of each known field, not yet parsed. A field without `=` is empty. */
-export type KeysFormFields = {
-  value: ByteString | undefined
-  ttl: ByteString | undefined
-  dir: ByteString | undefined
-  prevValue: ByteString | undefined
-  prevIndex: ByteString | undefined
-  prevExist: ByteString | undefined
-  refresh: ByteString | undefined
-  recursive: ByteString | undefined
-  sorted: ByteString | undefined
-  quorum: ByteString | undefined
-  wait: ByteString | undefined
-  waitIndex: ByteString | undefined
-  stream: ByteString | undefined
-  batch: ByteString | undefined
-}
+export type KeysFormFields = Record<keyof ReturnType<typeof absentFields>, ByteString | undefined>
 
-/** A form without fields. */
-export const emptyKeysFormFields = (): KeysFormFields => ({
+const absentFields = () => ({
   value: undefined,
   ttl: undefined,
   dir: undefined,
@@ -44,6 +28,9 @@ export const emptyKeysFormFields = (): KeysFormFields => ({
   stream: undefined,
   batch: undefined,
 })
+
+/** A form without fields. */
+export const emptyKeysFormFields: () => KeysFormFields = absentFields
 
 /** The media type of nearly every PUT, without parameters. */
 const formType = 'application/x-www-form-urlencoded'

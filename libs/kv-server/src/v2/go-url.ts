@@ -2,8 +2,10 @@
  * Reads peer URLs as Go 1.19's net/url and etcd's types.NewURLs do, with their errors (docs/rules/etcd-v2.md §3.1).
  * Works on bytes, one character each.
  */
+
 import { goQuoteBytes } from '@cluster/go-text'
 import { type ByteString, err, ok, type Result } from '@cluster/prelude'
+import { hasControlCharacter, percentEncode } from './paths.ts'
 
 /** Parses member URLs. Returns them sorted and formatted as Go does, or the error for the first invalid one. */
 export function parseMemberUrls(texts: readonly ByteString[]): Result<readonly ByteString[], ByteString> {
@@ -47,11 +49,14 @@ function parseGoUrl(text: ByteString): Result<GoUrl, ByteString> {
   if (!url.ok) return err(`parse ${goQuoteBytes(beforeHash)}: ${url.error}`)
   const bad = badEscape(fragment)
   if (bad !== undefined) return err(`parse ${goQuoteBytes(text)}: ${bad}`)
-  return ok({ ...url.value, tail: url.value.tail + (fragment === '#' ? '' : fragment.replace(/[^!-~]/g, percent)) })
+  return ok({
+    ...url.value,
+    tail: url.value.tail + (fragment === '#' ? '' : fragment.replace(/[^!-~]/g, percentEncode)),
+  })
 }
 
 function parseParts(text: ByteString): Result<GoUrl, ByteString> {
-  if (/[\x00-\x1f\x7f]/.test(text)) return err('net/url: invalid control character in URL')
+  if (hasControlCharacter(text)) return err('net/url: invalid control character in URL')
   if (text.startsWith(':')) return err('missing protocol scheme')
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):/.exec(text)?.[1] ?? ''
   const afterScheme = scheme === '' ? text : text.slice(scheme.length + 1)
@@ -106,9 +111,7 @@ function isHostPort(host: ByteString): boolean {
   return /^(\[[^[\]]*\]|[^[\]:]*):[^[\]:]*$/.test(host)
 }
 
-const escapeHost = (host: ByteString): ByteString => host.replace(/[^A-Za-z0-9\-_.~!$&'()*+,;=:[\]<>"]/g, percent)
-
-const percent = (byte: string): string => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
+const escapeHost = (host: ByteString): ByteString => host.replace(/[^A-Za-z0-9\-_.~!$&'()*+,;=:[\]<>"]/g, percentEncode)
 
 /** Trims UTF-8 whitespace from both ends, as Go defines it. */
 function trimGo(text: ByteString): ByteString {

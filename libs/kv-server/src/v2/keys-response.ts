@@ -10,12 +10,6 @@ import { openListingBody } from './listing-body.ts'
 import { renderValueResponse } from './node-json.ts'
 import type { ChunkedResponder } from './sliced-answer.ts'
 
-export type KeysResponderOptions = {
-  readonly replica: Replica
-  readonly bodies: EventJsonCache
-  readonly sliced: ChunkedResponder
-}
-
 /** Writes the HTTP responses for `/v2/keys`. Each includes the cluster ID header. */
 export type KeysResponder = {
   /** Header lines of a success: store index, then index and term of the log. */
@@ -37,7 +31,7 @@ export type AppliedCommandResult = {
   readonly term: number
 }
 
-export function createKeysResponder({ replica, bodies, sliced }: KeysResponderOptions): KeysResponder {
+export function createKeysResponder(replica: Replica, bodies: EventJsonCache, sliced: ChunkedResponder): KeysResponder {
   const start = `Content-Type: application/json\r\nX-Etcd-Cluster-Id: ${replica.status.clusterId}\r\nX-Etcd-Index: `
   const headOf = (index: number, raftIndex: number, raftTerm: number): string =>
     `${start}${index}\r\nX-Raft-Index: ${raftIndex}\r\nX-Raft-Term: ${raftTerm}\r\n`

@@ -2,6 +2,7 @@
  * `/v2/keys`: from the request to the store and back. Speed matters here: everything that a plain GET or PUT costs is
  * in this file, so common requests take short cuts.
  */
+
 import { parseAuthorization } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
@@ -11,6 +12,7 @@ import { type ClientAccessFilter, createValueLookup, toAccessCheckRequest } from
 import { copySubstring } from '../buffer-latin1.ts'
 import type { AuthorizationResult, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
+import { setCommand } from '../replica/commands.ts'
 import type { ProposalResult, Replica } from '../replica/replica.ts'
 import { submitCommand } from '../replica/submit.ts'
 import { describeProposalFailure, type KeysRequestError, respondError } from './errors.ts'
@@ -49,7 +51,7 @@ const storePathOf = (key: ByteString): StorePath => (endsWithSlash(key) ? `/1${k
 
 export function createKeysHandler({ replica, authorizer, gate, timers, events }: KeysHandlerOptions): KeysHandler {
   const bodies = createEventJsonCache(() => replica.clockOffsetMs())
-  const answers = createKeysResponder({ replica, bodies, sliced: createChunkedResponder({ timers }) })
+  const answers = createKeysResponder(replica, bodies, createChunkedResponder(timers))
   const watches = createWatchResponder({ replica, answers, bodies, timers })
 
   const refuse = (exchange: Exchange, { code, cause }: Omit<KeysRequestError, 'kind'>): void =>
@@ -171,15 +173,7 @@ function requestOf(
     if (body.kind === 'form') {
       const value = parseValueOnlyForm(body.text)
       if (value !== undefined && query === '' && method === 'PUT') {
-        const command = {
-          kind: 'set',
-          path,
-          value,
-          isDirectory: false,
-          deadlineMs: undefined,
-          isRefresh: false,
-        } as const
-        return { kind: 'propose', isRecursive: false, command }
+        return { kind: 'propose', isRecursive: false, command: setCommand(path, value) }
       }
       if (value !== undefined) form.value = value
       else {

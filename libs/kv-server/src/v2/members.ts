@@ -37,16 +37,13 @@ export type MembersHandlerOptions = {
 type Answer = { readonly status: number; readonly message: ByteString }
 
 /** Serves `/v2/members` and its subpaths. */
-export function createMembersHandler({
-  replica,
-  authorizer,
-  onFailure = () => {},
-}: MembersHandlerOptions): RouteHandler {
+export function createMembersHandler(options: MembersHandlerOptions): RouteHandler {
+  const { replica, authorizer, onFailure = () => {} } = options
   const { store } = replica
 
   const head = (type: string): string => `${type}X-Etcd-Cluster-Id: ${replica.status.clusterId}\r\n`
-  const respondBody = (exchange: Exchange, body: ByteString): void =>
-    exchange.respond(200, head('Content-Type: application/json\r\n'), `${body}\n`)
+  const respondBody = (exchange: Exchange, body: ByteString, status = 200): void =>
+    exchange.respond(status, head('Content-Type: application/json\r\n'), `${body}\n`)
   const respondAnswer = (exchange: Exchange, { status, message }: Answer): void =>
     exchange.respond(status, head('Content-Type: application/json\r\n'), `{"message":"${escapeGoJson(message)}"}`)
 
@@ -68,7 +65,7 @@ export function createMembersHandler({
     // As in etcd, the member votes at once, unless the client asks for a learner, as kvctl and fleetctl do.
     const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
     change(exchange, { kind: 'add', id, peerUrls: peerUrls.value, votesAtOnce }, {}, () =>
-      exchange.respond(201, head('Content-Type: application/json\r\n'), `${renderMember(added)}\n`),
+      respondBody(exchange, renderMember(added), 201),
     )
   }
 
@@ -82,11 +79,11 @@ export function createMembersHandler({
   const change = (
     exchange: Exchange,
     requested: MembershipChange,
-    options: MembershipChangeOptions = {},
+    changeOptions: MembershipChangeOptions = {},
     respond = () => exchange.respond(204, head(''), ''),
   ): void => {
     addMemberReadsToStats(store)
-    replica.changeMembers(requested, options).then(respond, (error: unknown) => {
+    replica.changeMembers(requested, changeOptions).then(respond, (error: unknown) => {
       if (error instanceof ChangeRefused) return respondAnswer(exchange, refusals[error.reason](requested, error))
       onFailure(error)
       respondAnswer(exchange, internalError)

@@ -58,20 +58,17 @@ export function decodeEscapes(text: ByteString, isForm: boolean): ByteString | n
 }
 
 /** Percent-encodes a path as Go does: every byte except letters, digits and ``-_.~$&+,/:;=@`` becomes `%XX`. */
-export const encodePath = (path: ByteString): string =>
-  path.replace(
-    /[^A-Za-z0-9\-_.~$&+,/:;=@]/g,
-    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
-  )
+export const encodePath = (path: ByteString): string => path.replace(/[^A-Za-z0-9\-_.~$&+,/:;=@]/g, percentEncode)
+
+/** `%XX` for one byte. */
+export const percentEncode = (byte: string): string =>
+  `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 
 /** Redirects (301) to the clean path, and keeps the query as sent. Only GET and HEAD get an HTML body. */
 export function respondMoved(exchange: Exchange, path: ByteString, query: string): void {
   const place = query === '' ? encodePath(path) : `${encodePath(path)}?${query}`
   const header = place.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`)
   const head = `Location: ${header}\r\n`
-  if (exchange.method !== 'GET' && exchange.method !== 'HEAD') {
-    exchange.respond(301, head, '')
-    return
-  }
-  exchange.respond(301, `Content-Type: text/html; charset=utf-8\r\n${head}`, renderGoRedirect(place))
+  if (exchange.method !== 'GET' && exchange.method !== 'HEAD') exchange.respond(301, head, '')
+  else exchange.respond(301, `Content-Type: text/html; charset=utf-8\r\n${head}`, renderGoRedirect(place))
 }

@@ -10,15 +10,6 @@ import type { Timers } from '@cluster/replica/parts'
 import { serverLimits } from '../limits.ts'
 import type { ChunkedResponseBody } from './listing-body.ts'
 
-export type ChunkedResponderOptions = {
-  readonly timers: Timers
-  /** How many large reads are open at once; more wait. */
-  readonly readsMax?: number
-  /** How long a client may stall, in milliseconds: normally, and while other reads are queued. */
-  readonly stallMs?: number
-  readonly stallInLineMs?: number
-}
-
 export interface ChunkedResponder {
   /**
    * Responds at once if the body fits in one chunk. Otherwise starts streaming it, or queues the request if too many
@@ -29,12 +20,8 @@ export interface ChunkedResponder {
   send(exchange: Exchange, body: ChunkedResponseBody, head: string, readAgain: () => void): void
 }
 
-export function createChunkedResponder({
-  timers,
-  readsMax = serverLimits.largeReadsMax,
-  stallMs = serverLimits.largeReadStallMs,
-  stallInLineMs = serverLimits.largeReadStallInLineMs,
-}: ChunkedResponderOptions): ChunkedResponder {
+export function createChunkedResponder(timers: Timers): ChunkedResponder {
+  const { largeReadsMax, largeReadStallMs, largeReadStallInLineMs } = serverLimits
   let openCount = 0
   /** Functions that disconnect stalled clients to make room for queued reads, longest stall first. */
   const slow = new Set<() => void>()
@@ -42,7 +29,7 @@ export function createChunkedResponder({
 
   const admit = (): void => {
     // A dequeued read may have become small, or its client may have gone, which leaves room for the next.
-    while (openCount < readsMax && line.length > 0) line.shift()?.()
+    while (openCount < largeReadsMax && line.length > 0) line.shift()?.()
   }
 
   const begin = (exchange: Exchange, first: ByteString, body: ChunkedResponseBody, head: string): void => {
@@ -75,8 +62,8 @@ export function createChunkedResponder({
         return
       }
       const stopWaiting = [
-        timers.after(stallMs, cutOff),
-        timers.after(stallInLineMs, () => {
+        timers.after(largeReadStallMs, cutOff),
+        timers.after(largeReadStallInLineMs, () => {
           if (line.length > 0) cutOff()
           else if (!isOver) slow.add(cutOff)
         }),
@@ -106,7 +93,7 @@ export function createChunkedResponder({
         exchange.stream(200, head).end()
         return
       }
-      if (openCount < readsMax) {
+      if (openCount < largeReadsMax) {
         begin(exchange, first, body, head)
         return
       }

@@ -1,10 +1,9 @@
 /** `/v2/stats/self`, `/leader` and `/store` (docs/rules/etcd-v2.md §3.2). */
 import { escapeGoJson, renderGoDuration, renderGoTime } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
-import type { StoreStats } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
 import { emptyFollowerMetrics, type FollowerMetrics, type ReplicaStatus } from '@cluster/replica/parts'
-import { respondJson, respondJsonError, respondMethodNotAllowed } from '../http/plain-answers.ts'
+import { respondJson, respondJsonError } from '../http/plain-answers.ts'
 import type { Replica } from '../replica/replica.ts'
 
 export type StatsOptions = {
@@ -15,21 +14,12 @@ export type StatsOptions = {
   readonly utcOffsetMinutes: (timeMs: number) => number
 }
 
-export type StatsHandlers = {
-  readonly self: (exchange: Exchange) => void
-  readonly leader: (exchange: Exchange) => void
-  readonly store: (exchange: Exchange) => void
-}
-
-export function createStatsHandlers({ replica, name, utcOffsetMinutes }: StatsOptions): StatsHandlers {
-  const onGet = (answer: (exchange: Exchange) => void) => (exchange: Exchange) =>
-    exchange.method === 'GET' ? answer(exchange) : respondMethodNotAllowed(exchange, 'GET')
+export function createStatsHandlers({ replica, name, utcOffsetMinutes }: StatsOptions) {
   const local = (timeMs: number): string => renderGoTime(timeMs, utcOffsetMinutes(timeMs))
   return {
-    self: onGet((exchange) =>
+    self: (exchange: Exchange) =>
       respondJson(exchange, 200, renderSelf(replica.status, name, replica.nowMs() + replica.clockOffsetMs(), local)),
-    ),
-    leader: onGet((exchange) => {
+    leader: (exchange: Exchange) => {
       const { status } = replica
       if (!status.isLeader) return respondJsonError(exchange, 403, 'not current leader')
       const followers = replica.members
@@ -37,8 +27,9 @@ export function createStatsHandlers({ replica, name, utcOffsetMinutes }: StatsOp
         .sort()
         .map((id) => `"${id}":${renderFollower(status.followers[id] ?? emptyFollowerMetrics)}`)
       respondJson(exchange, 200, `{"leader":"${status.memberId}","followers":{${followers.join()}}}`)
-    }),
-    store: onGet((exchange) => respondJson(exchange, 200, renderStore(replica.store.stats))),
+    },
+    // The store's counters have etcd's names, in etcd's order.
+    store: (exchange: Exchange) => respondJson(exchange, 200, JSON.stringify(replica.store.stats)),
   }
 }
 
@@ -66,26 +57,5 @@ function renderFollower(figures: FollowerMetrics): string {
       maximum: figures.maximumMs,
     },
     counts: { fail: figures.missed, success: figures.answered },
-  })
-}
-
-function renderStore(stats: StoreStats): string {
-  return JSON.stringify({
-    getsSuccess: stats.getsSuccess,
-    getsFail: stats.getsFail,
-    setsSuccess: stats.setsSuccess,
-    setsFail: stats.setsFail,
-    deleteSuccess: stats.deleteSuccess,
-    deleteFail: stats.deleteFail,
-    updateSuccess: stats.updateSuccess,
-    updateFail: stats.updateFail,
-    createSuccess: stats.createSuccess,
-    createFail: stats.createFail,
-    compareAndSwapSuccess: stats.compareAndSwapSuccess,
-    compareAndSwapFail: stats.compareAndSwapFail,
-    compareAndDeleteSuccess: stats.compareAndDeleteSuccess,
-    compareAndDeleteFail: stats.compareAndDeleteFail,
-    expireCount: stats.expireCount,
-    watchers: stats.watchers,
   })
 }
