@@ -70,14 +70,9 @@ export class BatchBuffer {
     this.#add(recordType.segment, encodeSegmentInfo(info), 0)
   }
 
-  /** Adds a mark that all earlier records are durable. */
-  addSynced(): void {
-    this.#add(recordType.synced, encodeFsyncMarkerRecord(this.#sequence), this.#seed)
-  }
-
-  /** Adds a mark that the log was closed cleanly. */
-  addEnd(): void {
-    this.#add(recordType.end, encodeFsyncMarkerRecord(this.#sequence), this.#seed)
+  /** Adds a mark that all earlier records are durable (`synced`), or that the log was closed cleanly (`end`). */
+  addMark(type: 'synced' | 'end'): void {
+    this.#add(recordType[type], encodeFsyncMarkerRecord(this.#sequence), this.#seed)
   }
 
   /** The size of the batch so far. */

@@ -53,23 +53,37 @@ export interface DiskLock {
   release(): void
 }
 
-/** The asynchronous counterpart of `DiskFile`. */
-export interface AsyncDiskFile {
-  read(target: Uint8Array, position: number): Promise<number>
-  write(bytes: Uint8Array, position: number): Promise<number>
-  sync(): Promise<void>
-  close(): Promise<void>
+/** Calls `use` with the open file, and closes the file afterwards. */
+export function withFile<T>(disk: Disk, path: string, mode: OpenMode, use: (file: DiskFile) => T): T {
+  const file = disk.open(path, mode)
+  try {
+    return use(file)
+  } finally {
+    file.close()
+  }
 }
 
+/** Fills `target` from `position` on, despite short reads. Returns the count, which is less at the end of the file. */
+export function readFully(file: DiskFile, target: Uint8Array, position: number): number {
+  let got = 0
+  while (got < target.length) {
+    const count = file.read(target.subarray(got), position + got)
+    if (count === 0) break
+    got += count
+  }
+  return got
+}
+
+type Promisified<Calls> = {
+  [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => infer T ? (...args: Args) => Promise<T> : never
+}
+
+/** The asynchronous counterpart of `DiskFile`. */
+export type AsyncDiskFile = Promisified<Omit<DiskFile, 'path'>>
+
 /** The asynchronous counterpart of `Disk`, with only the calls that snapshots need. */
-export interface AsyncDisk {
+export interface AsyncDisk extends Promisified<Omit<Disk, 'open' | 'freeBytes' | 'lock'>> {
   open(path: string, mode: OpenMode): Promise<AsyncDiskFile>
-  rename(from: string, to: string): Promise<void>
-  unlink(path: string): Promise<void>
-  mkdir(path: string): Promise<void>
-  syncDirectory(path: string): Promise<void>
-  list(path: string): Promise<readonly string[]>
-  stat(path: string): Promise<DiskEntry | undefined>
 }
 
 /** Wraps a synchronous disk in promises, so that tests can pass it to `openSnapshots`. */

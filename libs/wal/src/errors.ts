@@ -36,6 +36,18 @@ export function errnoOf(error: unknown): string | undefined {
 /** Whether an error is ENOSPC (disk full) or EDQUOT (quota exceeded). */
 export const isNoSpace = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '')
 
+/** Converts an errno error to `wal/no-space`, or else to `code` with `hint`. Other errors pass unchanged. */
+export function toWalError(cause: unknown, what: string, code: WalErrorCode, hint: string): unknown {
+  if (cause instanceof WalError || errnoOf(cause) === undefined) return cause
+  if (!isNoSpace(cause)) return new WalError(code, what, { hint, cause })
+  return new WalError('wal/no-space', `${what}: no space left`, { hint: 'free space on this file system', cause })
+}
+
+export const newerVersionError = (message: string): WalError =>
+  new WalError('wal/newer-version', message, {
+    hint: 'open it with the version of the program that wrote it, or a newer one',
+  })
+
 /** Runs every cleanup step after a failure. Their errors are ignored, so that they cannot mask the original one. */
 export function cleanUpIgnoringErrors(...steps: readonly (() => void)[]): void {
   for (const step of steps) {

@@ -6,7 +6,7 @@ import { logDirectory, parseSegmentName, snapshotDirectory } from './layout.ts'
 import type { HardState, LogEntry, LogIdentity } from './log-port.ts'
 import type { SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogScan, readEntries, readLog } from './read-log.ts'
-import { listSnapshotFiles } from './read-snapshots.ts'
+import { type CheckedSnapshotFile, listSnapshotFiles } from './read-snapshots.ts'
 
 export type InspectedSegment = {
   readonly path: string
@@ -95,16 +95,13 @@ export function inspectLog(disk: Disk, directory: string): LogInspection {
     entries: { [Symbol.iterator]: () => readEntries(disk, reading.segments, state.positions) },
     findings: [
       ...(reading.problem === undefined ? [] : [describeProblem(reading.problem)]),
-      ...snapshots.flatMap(({ path, verdict }) => describeVerdict(path, verdict)),
+      ...snapshots.flatMap(describeVerdict),
       ...describeReach(directory, reading, snapshots),
     ],
   }
 }
 
-function readWithRetry(
-  disk: Disk,
-  directory: string,
-): { readonly reading: LogScan; readonly snapshots: ReturnType<typeof listSnapshotFiles> } {
+function readWithRetry(disk: Disk, directory: string) {
   for (let attempt = 1; ; attempt++) {
     try {
       // Read the snapshots first: any entries that are purged meanwhile are covered by a newer snapshot.
@@ -118,17 +115,12 @@ function readWithRetry(
 
 function describeProblem(problem: LogProblem): LogFinding {
   const { path, offset } = problem
-  return problem.kind === 'torn'
-    ? {
-        severity: 'warning',
-        path,
-        offset,
-        what: `${problem.endOffset - offset} bytes of a last write that is not whole`,
-      }
-    : { severity: 'error', path, offset, what: problem.what }
+  if (problem.kind !== 'torn') return { severity: 'error', path, offset, what: problem.what }
+  const what = `${problem.endOffset - offset} bytes of a last write that is not whole`
+  return { severity: 'warning', path, offset, what }
 }
 
-function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFiles>[number]['verdict']): LogFinding[] {
+function describeVerdict({ path, verdict }: CheckedSnapshotFile): LogFinding[] {
   switch (verdict.kind) {
     case 'whole':
       return []
@@ -143,7 +135,7 @@ function describeVerdict(path: string, verdict: ReturnType<typeof listSnapshotFi
 function describeReach(
   directory: string,
   { problem, state, segments }: LogScan,
-  snapshots: ReturnType<typeof listSnapshotFiles>,
+  snapshots: readonly CheckedSnapshotFile[],
 ): readonly LogFinding[] {
   const whole: SnapshotPosition | undefined = snapshots.find(({ verdict }) => verdict.kind === 'whole')?.at
   const { baseIndex } = state.terms

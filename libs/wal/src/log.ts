@@ -242,7 +242,7 @@ export class DurableLog implements Log {
       if (this.#failure !== undefined) return
       if (!this.#isEnded && this.#fits(syncMarkerRecordBytes, 0)) {
         this.#buffer.begin(this.#seed, this.#sequence, this.#place)
-        this.#buffer.addEnd()
+        this.#buffer.addMark('end')
         this.#writeBatch()
       }
       if (this.#isDirty) this.#flush()
@@ -369,7 +369,7 @@ export class DurableLog implements Log {
     this.#isMarkDue = false
     if (!this.#fits(syncMarkerRecordBytes, sectorBytes)) return false
     this.#buffer.begin(this.#seed, this.#sequence, this.#place)
-    this.#buffer.addSynced()
+    this.#buffer.addMark('synced')
     this.#writeBatch()
     // The "synced" record need not be durable itself; the next flush includes it.
     this.#isDirty = false

@@ -15,7 +15,7 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
+import { mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import type { AsyncDisk, Disk, DiskEntry, DiskFile, OpenMode } from './disk.ts'
 import { errnoOf } from './errors.ts'
 import { lockDataDirectory } from './node-lock.ts'
@@ -97,8 +97,7 @@ export function createNodeDisk(): Disk {
       try {
         return toEntry(statSync(path))
       } catch (error) {
-        if (errnoOf(error) === 'ENOENT') return undefined
-        throw error
+        return undefinedIfMissing(error)
       }
     },
     freeBytes: (path) => {
@@ -149,27 +148,18 @@ export function createNodeAsyncDisk(): AsyncDisk {
     },
     rename: (from, to) => rename(from, to),
     unlink: (path) => unlink(path),
-    mkdir: async (path) => {
-      await mkdir(path, { mode: directoryMode })
-    },
+    mkdir: (path) => mkdir(path, directoryMode),
     syncDirectory: async (path) => {
-      const directory: FileHandle = await open(path, O_RDONLY)
-      try {
-        await directory.sync()
-      } finally {
-        await directory.close()
-      }
+      const directory = await open(path, O_RDONLY)
+      await directory.sync().finally(() => directory.close())
     },
     list: async (path) => (await readdir(path)).sort(),
-    stat: async (path) => {
-      try {
-        return toEntry(await stat(path))
-      } catch (error) {
-        if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
-        throw error
-      }
-    },
+    stat: (path) => stat(path).then(toEntry, undefinedIfMissing),
   }
+}
+
+function undefinedIfMissing(error: unknown): undefined {
+  if (errnoOf(error) !== 'ENOENT') throw error
 }
 
 const toEntry = (stats: Stats): DiskEntry => ({

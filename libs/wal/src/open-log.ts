@@ -6,8 +6,8 @@ import { randomBytes as cryptoRandomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { BatchBuffer } from './batch-buffer.ts'
-import type { Disk, DiskFile } from './disk.ts'
-import { cleanUpIgnoringErrors, errnoOf, isNoSpace, WalError } from './errors.ts'
+import { type Disk, type DiskFile, readFully, withFile } from './disk.ts'
+import { cleanUpIgnoringErrors, errnoOf, newerVersionError, toWalError, WalError } from './errors.ts'
 import {
   dataDirectoryEntries,
   isLogFileName,
@@ -17,7 +17,7 @@ import {
   temporaryLogDirectory,
 } from './layout.ts'
 import { addSegmentHeaderRecords, DurableLog, type LogDependencies, newSegmentId, writeAll } from './log.ts'
-import type { Log, LogEntry, LogIdentity, RecoveredLogState } from './log-port.ts'
+import type { HardState, Log, LogEntry, LogIdentity, RecoveredLogState } from './log-port.ts'
 import { LogState } from './log-state.ts'
 import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
@@ -67,7 +67,7 @@ export function openLog({
       `segmentSizeBytes: a multiple of ${sectorBytes} from ${segmentSizeBytesMin}, not ${segmentSizeBytes}`,
     )
   }
-  return withWalErrors(`cannot open the log in ${directory}`, () => {
+  try {
     makeDirectory(disk, directory)
     const lock = disk.lock(directory)
     try {
@@ -78,7 +78,10 @@ export function openLog({
       cleanUpIgnoringErrors(() => lock.release())
       throw error
     }
-  })
+  } catch (cause) {
+    const hint = 'check the disk, and the permissions of the directory'
+    throw toWalError(cause, `cannot open the log in ${directory}`, 'wal/broken', hint)
+  }
 }
 
 type Opened = { readonly log: Log; readonly recovered: RecoveredLogState }
@@ -119,15 +122,12 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
   }
   const state = new LogState()
   const name = segmentName(info.number, info.firstIndex)
-  const first = disk.open(join(building, name), 'create')
   const buffer = new BatchBuffer()
-  try {
+  withFile(disk, join(building, name), 'create', (first) => {
     fillZeros(first, 0, info.sizeBytes)
     writeAll(first, addSegmentHeaderRecords(buffer, 1, info, state.hardState, undefined), 0)
     first.sync()
-  } finally {
-    first.close()
-  }
+  })
   disk.syncDirectory(building)
   if (disk.stat(snapshotDirectory(directory)) === undefined) disk.mkdir(snapshotDirectory(directory))
   disk.rename(building, logDirectory(directory))
@@ -182,7 +182,7 @@ function recoverLog(deps: LogDependencies): Opened {
   const last = reading.segments.at(-1)
   const info = last?.walk.info
   if (last === undefined || info === undefined || reading.identity === undefined) {
-    throw new WalError('wal/corrupt', `${folder} has no segment`, { hint: corruptHint })
+    throw corrupt(`${folder} has no segment`)
   }
   const findings = findNewestSnapshot(disk, snapshotDirectory(directory))
   const snapshot = chooseSnapshot(directory, findings, reading)
@@ -193,7 +193,7 @@ function recoverLog(deps: LogDependencies): Opened {
   const lastIndex = Math.max(state.terms.baseIndex + state.positions.length, snapshot?.index ?? 0)
   if (state.hardState.commit > lastIndex) {
     const what = `${folder}: entries up to ${state.hardState.commit} were committed, and the log ends with ${lastIndex}`
-    throw new WalError('wal/corrupt', what, { hint: corruptHint })
+    throw corrupt(what)
   }
 
   // Modifications start here. Sync first: a process that died right after a rename left a name that is not durable.
@@ -227,10 +227,7 @@ function recoverLog(deps: LogDependencies): Opened {
 }
 
 /** Raises the hard state to the snapshot's index and term, since a snapshot is committed state. */
-function advanceToSnapshot(
-  hardState: RecoveredLogState['hardState'],
-  snapshot: SnapshotPosition | undefined,
-): RecoveredLogState['hardState'] {
+function advanceToSnapshot(hardState: HardState, snapshot: SnapshotPosition | undefined): HardState {
   if (snapshot === undefined) return hardState
   const commit = Math.max(hardState.commit, snapshot.index)
   return snapshot.term > hardState.term
@@ -246,9 +243,7 @@ function chooseSnapshot(
 ): SnapshotPosition | undefined {
   const newer = findings.find(({ verdict }) => verdict.kind === 'newer-version')
   if (newer?.verdict.kind === 'newer-version') {
-    throw new WalError('wal/newer-version', `${newer.path} has format version ${newer.verdict.version}`, {
-      hint: newerHint,
-    })
+    throw newerVersionError(`${newer.path} has format version ${newer.verdict.version}`)
   }
   const whole = findings.find(({ verdict }) => verdict.kind === 'whole')
   const reach = state.terms.baseIndex
@@ -258,9 +253,7 @@ function chooseSnapshot(
     whole === undefined
       ? `the log in ${directory} begins after entry ${reach} and there is no snapshot that leads to it`
       : `the log in ${directory} begins after entry ${reach} and the newest whole snapshot is of ${whole.at.index}`
-  throw new WalError('wal/corrupt', broken.length === 0 ? what : `${what}; damaged: ${broken.join(', ')}`, {
-    hint: corruptHint,
-  })
+  throw corrupt(broken.length === 0 ? what : `${what}; damaged: ${broken.join(', ')}`)
 }
 
 function setAsideSnapshots(disk: Disk, directory: string, findings: readonly CheckedSnapshotFile[]): readonly string[] {
@@ -292,20 +285,12 @@ function setAsideTail(
   { offset, endOffset }: { readonly offset: number; readonly endOffset: number },
 ): string {
   const remains = new Uint8Array(endOffset - offset)
-  let got = 0
-  while (got < remains.length) {
-    const count = file.read(remains.subarray(got), offset + got)
-    if (count === 0) break
-    got += count
-  }
+  const got = readFully(file, remains, offset)
   const aside = freeName(disk, `${segment.path}.${offset}`)
-  const copy = disk.open(aside, 'create')
-  try {
+  withFile(disk, aside, 'create', (copy) => {
     writeAll(copy, remains.subarray(0, got), 0)
     copy.sync()
-  } finally {
-    copy.close()
-  }
+  })
   const broken = disk.list(folder).filter((name) => name.endsWith('.broken'))
   for (const name of broken.slice(0, -brokenFilesMax)) disk.unlink(join(folder, name))
   disk.syncDirectory(folder)
@@ -353,12 +338,14 @@ function refuseUnknown(disk: Disk, folder: string): void {
 function refusal({ kind, path, offset, what }: Exclude<LogProblem, { kind: 'torn' }>): WalError {
   if (kind === 'not-a-log') return notALog(path, what)
   return kind === 'newer-version'
-    ? new WalError('wal/newer-version', `${path}: ${what}`, { hint: newerHint })
-    : new WalError('wal/corrupt', `${path} is damaged at byte ${offset}: ${what}`, { hint: corruptHint })
+    ? newerVersionError(`${path}: ${what}`)
+    : corrupt(`${path} is damaged at byte ${offset}: ${what}`)
 }
 
-const corruptHint = 'starting would lose acknowledged data: restore a backup; kvctl check DIRECTORY lists all damage'
-const newerHint = 'open it with the version of the program that wrote it, or a newer one'
+const corrupt = (what: string): WalError =>
+  new WalError('wal/corrupt', what, {
+    hint: 'starting would lose acknowledged data: restore a backup; kvctl check DIRECTORY lists all damage',
+  })
 
 const notALog = (path: string, what: string): WalError =>
   new WalError('wal/not-a-log', `${path} is not the data directory of a log: ${what}`, {
@@ -377,17 +364,4 @@ function wideModes(disk: Disk, directory: string): readonly string[] {
     const mode = disk.stat(path)?.mode ?? 0
     return (mode & 0o077) === 0 ? [] : [`${path} has mode ${mode.toString(8).padStart(4, '0')}: others may read it`]
   })
-}
-
-/** Converts errno errors to `wal/no-space` or `wal/broken`. */
-function withWalErrors<T>(what: string, work: () => T): T {
-  try {
-    return work()
-  } catch (cause) {
-    if (errnoOf(cause) === undefined || cause instanceof WalError) throw cause
-    if (isNoSpace(cause)) {
-      throw new WalError('wal/no-space', `${what}: no space left`, { hint: 'free space on this file system', cause })
-    }
-    throw new WalError('wal/broken', what, { hint: 'check the disk, and the permissions of the directory', cause })
-  }
 }

@@ -31,9 +31,8 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 export function encodeSegmentInfo(info: SegmentInfo): Uint8Array {
-  const texts = [info.identity.clusterId, info.identity.memberId, info.identity.extra].map((text) =>
-    encoder.encode(text),
-  )
+  const { clusterId, memberId, extra } = info.identity
+  const texts = [clusterId, memberId, extra].map((text) => encoder.encode(text))
   const bytes = new Uint8Array(56 + texts.reduce((sum, text) => sum + 4 + text.length, 0))
   const view = toDataView(bytes)
   bytes.set(Buffer.from(info.id, 'hex'), 0)
@@ -98,11 +97,8 @@ export function encodeHardState(state: HardState): Uint8Array {
 export function decodeHardState(bytes: Uint8Array): HardState | undefined {
   if (bytes.length < hardStatePrefixBytes) return undefined
   const view = toDataView(bytes)
-  const [term, commit, votedFor] = [
-    readUint64(view, 0),
-    readUint64(view, 8),
-    textOf(bytes.subarray(hardStatePrefixBytes)),
-  ]
+  const [term, commit] = [readUint64(view, 0), readUint64(view, 8)]
+  const votedFor = textOf(bytes.subarray(hardStatePrefixBytes))
   const hasVote = bytes[16] === 1
   if (term === undefined || commit === undefined || votedFor === undefined) return undefined
   if ((!hasVote && bytes.length > hardStatePrefixBytes) || (bytes[16] ?? 2) > 1) return undefined

@@ -3,7 +3,7 @@
  * on disk errors; the caller decides how to handle a problem.
  */
 import { join } from 'node:path'
-import type { Disk } from './disk.ts'
+import { type Disk, readFully, withFile } from './disk.ts'
 import { parseSegmentName } from './layout.ts'
 import type { LogEntry, LogIdentity } from './log-port.ts'
 import { LogState } from './log-state.ts'
@@ -96,18 +96,8 @@ type SegmentMemory = { bytes: Buffer }
 function loadSegment(disk: Disk, path: string, memory: SegmentMemory): Buffer {
   const sizeBytes = disk.stat(path)?.sizeBytes ?? 0
   if (memory.bytes.length < sizeBytes) memory.bytes = Buffer.alloc(sizeBytes)
-  const file = disk.open(path, 'read')
-  try {
-    let got = 0
-    while (got < sizeBytes) {
-      const count = file.read(memory.bytes.subarray(got, sizeBytes), got)
-      if (count === 0) break
-      got += count
-    }
-    return memory.bytes.subarray(0, got)
-  } finally {
-    file.close()
-  }
+  const bytes = memory.bytes.subarray(0, sizeBytes)
+  return withFile(disk, path, 'read', (file) => bytes.subarray(0, readFully(file, bytes, 0)))
 }
 
 function takeRecord(

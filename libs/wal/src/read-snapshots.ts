@@ -1,6 +1,6 @@
 /** Lists and verifies the snapshot files of a data directory. Changes nothing. */
 import { join } from 'node:path'
-import type { Disk } from './disk.ts'
+import { type Disk, withFile } from './disk.ts'
 import { parseSnapshotName } from './layout.ts'
 import type { SnapshotPosition } from './payload.ts'
 import { type SnapshotVerification, verifySnapshotFile } from './snapshot-file.ts'
@@ -39,12 +39,7 @@ function namedFiles(disk: Disk, folder: string): readonly Omit<CheckedSnapshotFi
 }
 
 function verifyNamed(disk: Disk, path: string, at: SnapshotPosition): SnapshotVerification {
-  const file = disk.open(path, 'read')
-  try {
-    const verdict = verifySnapshotFile(file)
-    const fits = verdict.kind !== 'whole' || (verdict.at.index === at.index && verdict.at.term === at.term)
-    return fits ? verdict : { kind: 'damaged', offset: 8, what: 'it is of another index or term than its name says' }
-  } finally {
-    file.close()
-  }
+  const verdict = withFile(disk, path, 'read', verifySnapshotFile)
+  const fits = verdict.kind !== 'whole' || (verdict.at.index === at.index && verdict.at.term === at.term)
+  return fits ? verdict : { kind: 'damaged', offset: 8, what: 'it is of another index or term than its name says' }
 }

@@ -3,7 +3,7 @@
  * reader is a generator that requests byte ranges, so that it serves both the synchronous and the asynchronous disk.
  */
 import { crc32 } from './crc32.ts'
-import type { DiskFile } from './disk.ts'
+import { type DiskFile, readFully } from './disk.ts'
 import { readUint64, type SnapshotPosition, toDataView, writeUint64 } from './payload.ts'
 
 export const snapshotHeaderBytes = 32
@@ -28,10 +28,10 @@ export type SnapshotSizeAndChecksum = {
   readonly checksum: number
 }
 
-export function encodeSnapshotHeader(at: SnapshotPosition): {
-  readonly bytes: Uint8Array
-  readonly sum: SnapshotSizeAndChecksum
-} {
+/** An encoded header, and the totals that include what it describes. */
+type EncodedHeader = { readonly bytes: Uint8Array; readonly sum: SnapshotSizeAndChecksum }
+
+export function encodeSnapshotHeader(at: SnapshotPosition): EncodedHeader {
   const bytes = new Uint8Array(snapshotHeaderBytes)
   const view = toDataView(bytes)
   bytes.set(magic, 0)
@@ -44,10 +44,7 @@ export function encodeSnapshotHeader(at: SnapshotPosition): {
 }
 
 /** Encodes the header of the next part and returns the updated totals. */
-export function encodePartHeader(
-  part: Uint8Array,
-  sum: SnapshotSizeAndChecksum,
-): { readonly bytes: Uint8Array; readonly sum: SnapshotSizeAndChecksum } {
+export function encodePartHeader(part: Uint8Array, sum: SnapshotSizeAndChecksum): EncodedHeader {
   const bytes = new Uint8Array(partHeaderBytes)
   const view = toDataView(bytes)
   bytes.set(partTag, 0)
@@ -159,11 +156,5 @@ export function verifySnapshotFile(file: DiskFile): SnapshotVerification {
 
 function readRange(file: DiskFile, { position, lengthBytes }: ReadRequest): Uint8Array {
   const target = new Uint8Array(lengthBytes)
-  let got = 0
-  while (got < lengthBytes) {
-    const count = file.read(target.subarray(got), position + got)
-    if (count === 0) break
-    got += count
-  }
-  return target.subarray(0, got)
+  return target.subarray(0, readFully(file, target, position))
 }

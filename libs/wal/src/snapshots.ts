@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { assert } from '@cluster/prelude'
 import type { AsyncDisk, AsyncDiskFile } from './disk.ts'
-import { errnoOf, isNoSpace, WalError } from './errors.ts'
+import { newerVersionError, toWalError, WalError } from './errors.ts'
 import { parseSnapshotName, snapshotDirectory, snapshotName } from './layout.ts'
 import type { Snapshots, SnapshotWriter } from './log-port.ts'
 import { createNodeAsyncDisk } from './node-disk.ts'
@@ -150,22 +150,11 @@ async function* walk(file: AsyncDiskFile, path: string): AsyncGenerator<Uint8Arr
 }
 
 function refuseDamaged(verdict: SnapshotVerification, path: string): void {
-  switch (verdict.kind) {
-    case 'whole':
-      return
-    case 'damaged':
-      throw new WalError(
-        'wal/snapshot-failed',
-        `the snapshot ${path} is damaged at byte ${verdict.offset}: ${verdict.what}`,
-        {
-          hint: 'use an older one, or have the state sent again',
-        },
-      )
-    case 'newer-version':
-      throw new WalError('wal/newer-version', `the snapshot ${path} has format version ${verdict.version}`, {
-        hint: 'open it with the version of the program that wrote it, or a newer one',
-      })
-  }
+  if (verdict.kind === 'whole') return
+  if (verdict.kind === 'newer-version')
+    throw newerVersionError(`the snapshot ${path} has format version ${verdict.version}`)
+  const what = `the snapshot ${path} is damaged at byte ${verdict.offset}: ${verdict.what}`
+  throw new WalError('wal/snapshot-failed', what, { hint: 'use an older one, or have the state sent again' })
 }
 
 async function readRange(file: AsyncDiskFile, { position, lengthBytes }: ReadRequest): Promise<Uint8Array> {
@@ -179,12 +168,11 @@ async function readRange(file: AsyncDiskFile, { position, lengthBytes }: ReadReq
   return target.subarray(0, got)
 }
 
-async function listSnapshots(
-  disk: AsyncDisk,
-  folder: string,
-): Promise<readonly (SnapshotPosition & { readonly sizeBytes: number })[]> {
+type ListedSnapshot = SnapshotPosition & { readonly sizeBytes: number }
+
+async function listSnapshots(disk: AsyncDisk, folder: string): Promise<readonly ListedSnapshot[]> {
   if ((await disk.stat(folder)) === undefined) return []
-  const found: (SnapshotPosition & { readonly sizeBytes: number })[] = []
+  const found: ListedSnapshot[] = []
   for (const name of await disk.list(folder)) {
     const at = parseSnapshotName(name)
     const entry = at === undefined ? undefined : await disk.stat(join(folder, name))
@@ -197,12 +185,6 @@ async function guard<T>(what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (cause) {
-    if (cause instanceof WalError || errnoOf(cause) === undefined) throw cause
-    throw isNoSpace(cause)
-      ? new WalError('wal/no-space', `${what}: no space left`, { hint: 'free space on this file system', cause })
-      : new WalError('wal/snapshot-failed', what, {
-          hint: 'the log is not affected: check the disk and try again',
-          cause,
-        })
+    throw toWalError(cause, what, 'wal/snapshot-failed', 'the log is not affected: check the disk and try again')
   }
 }

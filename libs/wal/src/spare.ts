@@ -3,10 +3,9 @@
  * blocks. A new spare is zero-filled in slices; a recycled segment is used as it is.
  */
 import { join } from 'node:path'
-import type { Disk, DiskFile } from './disk.ts'
+import { type Disk, type DiskFile, withFile } from './disk.ts'
 import { cleanUpIgnoringErrors } from './errors.ts'
 import { spareSegmentFileName, spareSegmentTempFileName } from './layout.ts'
-import { readFormatVersion } from './record.ts'
 
 const sliceBytes = 1024 * 1024
 const zeroSlice = new Uint8Array(sliceBytes)
@@ -76,7 +75,7 @@ export class SpareSegment {
       this.#disk.syncDirectory(this.#folder)
       this.#state = { kind: 'ready', isRecycled: false }
     } catch (error) {
-      cleanUpIgnoringErrors(() => this.#giveUp())
+      cleanUpIgnoringErrors(() => this.close())
       throw error
     }
   }
@@ -84,7 +83,7 @@ export class SpareSegment {
   /** Turns a purged segment into the spare. Returns false if there already is one or the size differs. */
   recycle(path: string): boolean {
     if (this.isReady || this.#disk.stat(path)?.sizeBytes !== this.#sizeBytes) return false
-    this.#giveUp()
+    this.close()
     this.#disk.rename(path, this.#path)
     // Make the rename durable now: the file must not be overwritten while a crash could restore its old name.
     this.#disk.syncDirectory(this.#folder)
@@ -100,11 +99,6 @@ export class SpareSegment {
     return { file, path: this.#path, isRecycled }
   }
 
-  /** Closes and deletes a partially filled spare. */
-  close(): void {
-    this.#giveUp()
-  }
-
   get #path(): string {
     return join(this.#folder, spareSegmentFileName)
   }
@@ -113,7 +107,8 @@ export class SpareSegment {
     return join(this.#folder, spareSegmentTempFileName)
   }
 
-  #giveUp(): void {
+  /** Closes and deletes a partially filled spare. */
+  close(): void {
     if (this.#state.kind !== 'filling') return
     const { file } = this.#state
     this.#state = { kind: 'none' }
@@ -130,13 +125,8 @@ export class SpareSegment {
       return { kind: 'none' }
     }
     const start = new Uint8Array(8)
-    const file = this.#disk.open(this.#path, 'read')
-    try {
-      file.read(start, 0)
-    } finally {
-      file.close()
-    }
+    withFile(this.#disk, this.#path, 'read', (file) => file.read(start, 0))
     // A recycled segment file still starts with its old first record, whereas a new one starts with zeros.
-    return { kind: 'ready', isRecycled: readFormatVersion(start, 0) !== undefined || start.some((byte) => byte !== 0) }
+    return { kind: 'ready', isRecycled: start.some((byte) => byte !== 0) }
   }
 }

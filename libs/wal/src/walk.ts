@@ -30,9 +30,7 @@ export type SegmentProblem =
    * it.
    */
   | { readonly kind: 'torn'; readonly offset: number; readonly endOffset: number }
-  | { readonly kind: 'corrupt'; readonly offset: number; readonly what: string }
-  | { readonly kind: 'newer-version'; readonly offset: number; readonly what: string }
-  | { readonly kind: 'not-a-log'; readonly offset: number; readonly what: string }
+  | { readonly kind: 'corrupt' | 'newer-version' | 'not-a-log'; readonly offset: number; readonly what: string }
 
 export type SegmentScanResult = {
   /** Undefined when the first record cannot be read. */
