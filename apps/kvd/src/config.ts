@@ -1,71 +1,32 @@
 /** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
 import { flagName } from '@cluster/cli'
 import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, groupBy, ok } from '@cluster/prelude'
 import { urlsProblem } from './flag-types.ts'
 import type { KvdFlagValues } from './flags.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
 
-export type KvdConfig = {
-  readonly name: string
-  readonly dataDirectory: string
-  readonly snapshotCount: number
-  /** Number of snapshots to keep; 0 keeps all. */
-  readonly snapshotsMax: number
-  readonly heartbeatMs: number
-  readonly electionTimeoutMs: number
-  readonly listenClientUrls: readonly string[]
-  readonly advertiseClientUrls: readonly string[]
-  readonly peerUrls: readonly string[]
-  readonly clusterToken: string
-  readonly source: InitialClusterSource
-  readonly intent: MemberOrProxyOptions['intent']
-  /** Also used by a would-be member that falls back to a proxy because discovery found the cluster full. */
-  readonly proxy: ProxySettings
-  /** Where to listen for other members; empty for a member that is alone. */
-  readonly listenPeerUrls: readonly string[]
-  readonly peerTls: TlsFiles
-  readonly isStrictReconfiguration: boolean
-  readonly corsOrigins: readonly string[]
-  /** Empty if the flag was not given. */
-  readonly hostWhitelist: readonly string[]
-  readonly tls: TlsFiles
-  readonly isDebug: boolean
-  readonly logFormat: (typeof logFormats)[number]
-  readonly isForcedNewCluster: boolean
-  /** If empty, root's password is not reset. */
-  readonly resetRootPasswordFile: string
-  /** Warnings to log, such as flags that have no effect. */
-  readonly warnings: readonly string[]
-}
+export type KvdConfig = Extract<ReturnType<typeof parseKvdConfig>, { ok: true }>['value']
 
-type TlsFiles = {
-  readonly certFile: string | undefined
-  readonly keyFile: string | undefined
-  readonly trustedCaFile: string | undefined
-  readonly isClientCertRequired: boolean
-  readonly crlFile: string | undefined
-  /** No certificate was configured, so kvd generates one. */
-  readonly isAuto: boolean
-}
+/** One `NAME=URL` of `-initial-cluster`. */
+type InitialPeer = readonly [name: string, url: string]
 
 /**
  * Builds the configuration. An error is the REASON in `error verifying flags, REASON. See 'kvd --help'.`
  *
  * @param hasLog whether a data directory already has a log; the membership in the log overrides the flags
  */
-export function parseKvdConfig(
-  { values, sources }: KvdFlagValues,
-  hasLog: (directory: string) => boolean,
-): Result<KvdConfig, string> {
+export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string) => boolean) {
+  const { values, sources } = flags
   const isGiven = (name: keyof KvdFlagValues['sources']): boolean => sources[name].kind !== 'default'
   const { name, heartbeatInterval, electionTimeout, listenClientUrls } = values
 
   const dataDirectory = unlessEmpty(values.dataDir) ?? `${name}.etcd`
-  const badChoice = choiceProblem(values, isGiven)
+  const badChoice = choiceProblem(flags)
   if (badChoice !== undefined) return err(badChoice)
-  const intent = values.proxy !== 'off' ? 'proxy' : values.initialClusterState === 'existing' ? 'join' : 'found'
+  const intent: MemberOrProxyOptions['intent'] =
+    values.proxy !== 'off' ? 'proxy' : values.initialClusterState === 'existing' ? 'join' : 'found'
   const mayBeProxy = intent === 'proxy' || (values.discovery !== '' && values.discoveryFallback === 'proxy')
   if (5 * heartbeatInterval > electionTimeout) {
     return err(
@@ -93,6 +54,7 @@ export function parseKvdConfig(
 
   const [certFile, keyFile, caFile] = [values.certFile, values.keyFile, values.caFile].map(unlessEmpty)
   const hasHttps = listenClientUrls.some((url) => url.startsWith('https:'))
+  // No certificate was configured, so kvd generates one.
   const isAuto = values.autoTls && hasHttps && certFile === undefined && keyFile === undefined
   if (hasHttps && !isAuto && (certFile === undefined || keyFile === undefined)) {
     return err('an https URL in -listen-client-urls needs -cert-file and -key-file')
@@ -119,11 +81,8 @@ export function parseKvdConfig(
   if (peerTls.crlFile !== undefined && !peerTls.isClientCertRequired) {
     return err('-peer-crl-file needs -peer-client-cert-auth')
   }
-  if (
-    listenPeerUrls.some((url) => url.startsWith('https:')) &&
-    !peerTls.isAuto &&
-    (!peerTls.certFile || !peerTls.keyFile)
-  ) {
+  const hasPeerHttps = listenPeerUrls.some((url) => url.startsWith('https:'))
+  if (hasPeerHttps && !peerTls.isAuto && (!peerTls.certFile || !peerTls.keyFile)) {
     return err('an https URL in -listen-peer-urls needs -peer-cert-file and -peer-key-file')
   }
   const logFormat = logFormats.find((format) => format === values.logFormat)
@@ -143,22 +102,15 @@ export function parseKvdConfig(
       .flatMap(([one, { kind }]) => (kind === 'default' ? [] : [flagName(one)]))
       .filter((one) => intent !== 'proxy' && listenPeerUrls.length === 0 && onlyWithOthers.test(one))
       .map((one) => `-${one} has no effect on a single member`),
-    ...(isOpenToAll(listenClientUrls, isClientCertRequired)
-      ? [
-          'other machines can reach the client URLs without a certificate: unless there are users and rights, whoever does can change everything',
-        ]
-      : []),
-    ...(isOpenToAll(listenPeerUrls, peerTls.isClientCertRequired)
-      ? [
-          'other machines can reach the peer URLs without a certificate: whoever does can change everything, whatever users and rights there are',
-        ]
-      : []),
+    ...(isOpenToAll(listenClientUrls, isClientCertRequired) ? [openClientUrlsWarning] : []),
+    ...(isOpenToAll(listenPeerUrls, peerTls.isClientCertRequired) ? [openPeerUrlsWarning] : []),
     ...(values.enablePprof ? ['-enable-pprof has no effect: metrics are at /metrics'] : []),
   ]
   return ok({
     name,
     dataDirectory,
     snapshotCount: values.snapshotCount || 10_000,
+    /** Number of snapshots to keep; 0 keeps all. */
     snapshotsMax: values.maxSnapshots,
     heartbeatMs: heartbeatInterval || 100,
     electionTimeoutMs: electionTimeout,
@@ -168,6 +120,7 @@ export function parseKvdConfig(
     clusterToken: values.initialClusterToken,
     source,
     intent,
+    /** Also used by a would-be member that falls back to a proxy because discovery found the cluster full. */
     proxy: {
       isReadOnly: values.proxy === 'readonly',
       failureWaitMs: values.proxyFailureWait,
@@ -175,7 +128,8 @@ export function parseKvdConfig(
       dialTimeoutMs: values.proxyDialTimeout,
       writeTimeoutMs: values.proxyWriteTimeout,
       readTimeoutMs: values.proxyReadTimeout,
-    },
+    } satisfies ProxySettings,
+    /** Where to listen for other members; empty for a member that is alone. */
     listenPeerUrls,
     peerTls,
     isStrictReconfiguration: values.strictReconfigCheck,
@@ -185,6 +139,7 @@ export function parseKvdConfig(
     isDebug: values.debug,
     logFormat,
     isForcedNewCluster: values.forceNewCluster,
+    /** If empty, root's password is not reset. */
     resetRootPasswordFile: values.resetRootPasswordFile,
     warnings,
   })
@@ -200,22 +155,18 @@ const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): bo
       !(url.startsWith('https:') && isClientCertRequired) && !/^(unix:|\w+:\/\/(localhost|127\.|\[::1\]))/.test(url),
   )
 
+const openClientUrlsWarning =
+  'other machines can reach the client URLs without a certificate: unless there are users and rights, whoever does can change everything'
+const openPeerUrlsWarning =
+  'other machines can reach the peer URLs without a certificate: whoever does can change everything, whatever users and rights there are'
+
 const onlyWithOthers = /^peer-(cert-file|key-file|client-cert-auth|trusted-ca-file|ca-file|crl-file|auto-tls)$/
 
 /** Checks the bootstrap flags (initial cluster, discovery) and returns the first problem. */
-function choiceProblem(
-  {
-    initialCluster,
-    discovery,
-    discoverySrv,
-    discoveryFallback,
-    discoveryProxy,
-    proxy,
-    initialClusterState,
-  }: KvdFlagValues['values'],
-  isGiven: (name: keyof KvdFlagValues['sources']) => boolean,
-): string | undefined {
-  const ways = [initialCluster !== '' && isGiven('initialCluster'), discovery !== '', discoverySrv !== '']
+function choiceProblem({ values, sources }: KvdFlagValues): string | undefined {
+  const { discovery, discoverySrv, discoveryFallback, discoveryProxy, proxy, initialClusterState } = values
+  const hasInitialCluster = values.initialCluster !== '' && sources.initialCluster.kind !== 'default'
+  const ways = [hasInitialCluster, discovery !== '', discoverySrv !== '']
   if (ways.filter(Boolean).length > 1) {
     return 'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery" or "discovery-srv"'
   }
@@ -240,15 +191,15 @@ const withScheme = (url: string): string => (url.includes('://') ? url : `http:/
 
 function sourceOf(
   { discovery, discoverySrv, discoveryFallback, discoveryProxy }: KvdFlagValues['values'],
-  initial: readonly (readonly [name: string, url: string])[],
+  initial: readonly InitialPeer[],
 ): InitialClusterSource {
   if (discoverySrv !== '') return { kind: 'srv', domain: discoverySrv }
   if (discovery !== '') {
     const webProxyUrl = discoveryProxy === '' ? undefined : withScheme(discoveryProxy)
     return { kind: 'token', url: discovery, webProxyUrl, whenFull: discoveryFallback === 'exit' ? 'exit' : 'proxy' }
   }
-  const names = [...new Set(initial.map(([name]) => name))]
-  return { kind: 'list', members: names.map((name) => initial.filter(([one]) => one === name).map(([, url]) => url)) }
+  const byName = groupBy(initial, ([name]) => name)
+  return { kind: 'list', members: [...byName.values()].map((peers) => peers.map(([, url]) => url)) }
 }
 
 /** Parses the initial members and their URLs. Without `-initial-cluster`, the default list uses this member's name. */
@@ -256,7 +207,7 @@ function initialCluster(
   text: string,
   ownName: string | undefined,
   peerUrls: readonly string[],
-): readonly (readonly [name: string, url: string])[] {
+): readonly InitialPeer[] {
   if (ownName !== undefined) return peerUrls.map((url) => [ownName, url] as const)
   return text
     .split(',')
@@ -269,7 +220,7 @@ function initialCluster(
 }
 
 function clusterProblem(
-  members: readonly (readonly [name: string, url: string])[],
+  members: readonly InitialPeer[],
   name: string,
   peerUrls: readonly string[],
 ): string | undefined {

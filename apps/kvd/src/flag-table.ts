@@ -5,17 +5,20 @@
 import type { Flag } from '@cluster/cli'
 import { countFlag, listenUrlsFlag, nameListFlag, textFlag, toggleFlag, urlListFlag } from './flag-types.ts'
 
+const defaultClientUrls = ['http://localhost:2379', 'http://localhost:4001']
+const defaultPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
+
 const member = {
   name: textFlag('default', 'name of this member'),
   dataDir: textFlag('', 'data directory; default: NAME.etcd in the working directory'),
   walDir: textFlag('', 'refused: the log belongs to the data directory'),
   snapshotCount: countFlag(10_000, 'number of entries between two snapshots'),
   listenClientUrls: listenUrlsFlag(
-    ['http://localhost:2379', 'http://localhost:4001'],
+    defaultClientUrls,
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
   ),
   listenPeerUrls: urlListFlag(
-    ['http://localhost:2380', 'http://localhost:7001'],
+    defaultPeerUrls,
     'addresses for other members; opened when there are others, or when this flag is set',
   ),
   heartbeatInterval: countFlag(100, 'milliseconds between heartbeats of the leader'),
@@ -32,12 +35,9 @@ const member = {
 }
 
 const clustering = {
-  advertiseClientUrls: urlListFlag(
-    ['http://localhost:2379', 'http://localhost:4001'],
-    'client URLs shown in the member list',
-  ),
+  advertiseClientUrls: urlListFlag(defaultClientUrls, 'client URLs shown in the member list'),
   initialAdvertisePeerUrls: urlListFlag(
-    ['http://localhost:2380', 'http://localhost:7001'],
+    defaultPeerUrls,
     'peer URLs shown in the member list; with the token, they determine the IDs',
   ),
   initialCluster: textFlag(

@@ -1,18 +1,16 @@
 /** Reads kvd's flags and environment, with etcd's error messages. Pure. */
-import { flagName, type ParsedFlags } from '@cluster/cli'
+import { type Flag, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoConfigNotice, readGoConfig } from '@cluster/daemon'
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
 export type KvdFlagValues = ParsedFlags<typeof flags>
 
+/** A line for the log. */
+type Note = { readonly level: 'info' | 'warn'; readonly text: string }
+
 export type FlagParseResult =
-  | {
-      readonly kind: 'run'
-      readonly settings: KvdFlagValues
-      /** Lines for the log, by level. */
-      readonly notes: readonly { readonly level: 'info' | 'warn'; readonly text: string }[]
-    }
+  | { readonly kind: 'run'; readonly settings: KvdFlagValues; readonly notes: readonly Note[] }
   | { readonly kind: 'print'; readonly text: string }
   /** A syntax error: printed to stderr, exit code 2. */
   | { readonly kind: 'usage'; readonly message: string; readonly remedy: string }
@@ -73,7 +71,7 @@ const seeHelp = 'kvd --help lists every flag'
 
 const wrongUsage = (message: string): FlagParseResult => ({ kind: 'usage', message, remedy: seeHelp })
 
-function noteOf(remark: GoConfigNotice): { readonly level: 'info' | 'warn'; readonly text: string } {
+function noteOf(remark: GoConfigNotice): Note {
   if (remark.kind === 'ignored-flag') return { level: 'warn', text: `flag -${remark.flag} is no longer used` }
   const { flag } = remark
   const given = `${remark.variable}=${remark.text}`
@@ -102,10 +100,7 @@ ${Object.entries(flagGroups)
   .map(([title, group]) => `\n${title} flags:\n\n${Object.entries(group).map(flagLines).join('')}`)
   .join('')}`
 
-function flagLines([name, { default: initial, defaultText, help }]: [
-  string,
-  (typeof flags)[keyof typeof flags],
-]): string {
+function flagLines([name, { default: initial, defaultText, help }]: [string, Flag]): string {
   const shown = typeof initial === 'boolean' || typeof initial === 'number' ? defaultText : `'${defaultText}'`
   return `  --${flagName(name)} ${shown}\n      ${help}\n`
 }

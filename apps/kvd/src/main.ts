@@ -5,6 +5,7 @@ import {
   createLogger,
   createProcessMetrics,
   createSystemdNotifier,
+  type DaemonContext,
   nodeProcessHost,
   type ProcessHost,
   runDaemon,
@@ -116,12 +117,8 @@ function endIfRemoved(error: unknown, log: KvdLog): void {
   log.say('I', `etcdserver: ${error.hint}`)
 }
 
-async function serve(
-  config: KvdConfig,
-  log: KvdLog,
-  host: EndingHost,
-  { signal, onClose }: Parameters<Parameters<typeof runDaemon>[0]['main']>[0],
-): Promise<void> {
+async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: DaemonContext): Promise<void> {
+  const { signal, onClose } = context
   const metrics = await createProcessMetrics()
   const notifier = createSystemdNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })
   let fail: (error: Error) => void = () => undefined
@@ -175,14 +172,9 @@ function makeWayTo(dataDirectory: string): void {
   try {
     ensureDirectory(dirname(dataDirectory), 0o700)
   } catch (cause) {
-    throw new ClusterError(
-      'kvd/data-directory',
-      `cannot create the parent folder of the data directory ${dataDirectory}`,
-      {
-        hint: 'choose another --data-dir, or check the permissions',
-        cause,
-      },
-    )
+    const message = `cannot create the parent folder of the data directory ${dataDirectory}`
+    const hint = 'choose another --data-dir, or check the permissions'
+    throw new ClusterError('kvd/data-directory', message, { hint, cause })
   }
 }
 

@@ -5,9 +5,5 @@ export const kvdVersion = '0.1.0'
 export const etcdVersion = '2.3.8'
 
 /** The output of `--version`. Scripts parse its first line. */
-export const versionText = (runtime: {
-  readonly version: string
-  readonly platform: string
-  readonly arch: string
-}): string =>
+export const versionText = (runtime: Pick<NodeJS.Process, 'version' | 'platform' | 'arch'>): string =>
   `etcd Version: ${etcdVersion}\nkvd Version: ${kvdVersion}\nNode Version: ${runtime.version}\nNode OS/Arch: ${runtime.platform}/${runtime.arch}\n`
