@@ -183,7 +183,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
 }
 
 /** Reads and proposals of single keys. */
-function createKeyAccess(replica: EmbeddedKvOptions['replica']) {
+function createKeyAccess(replica: Replica) {
   const find = (key: Key): KvEntry | 'directory' | undefined => {
     const reading = replica.store.read(pathOf(key), { isRecursive: false, isSorted: false })
     if (reading.kind === 'file') return entryOf(key, reading.node, replica.nowMs())

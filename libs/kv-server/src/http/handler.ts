@@ -98,10 +98,8 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
 
   const serve: RouteHandler = (exchange, path, query) => {
     // Nearly all requests are for `/v2/keys`, so it is tested first. 47 is the slash.
-    if (path.startsWith('/v2/keys') && (path.length === 8 || path.charCodeAt(8) === 47)) {
-      keys(exchange, path.slice(8), query)
-      return
-    }
+    if (path.startsWith('/v2/keys') && (path.length === 8 || path.charCodeAt(8) === 47))
+      return keys(exchange, path.slice(8), query)
     const refusal = gate?.(exchange)?.(
       { kind: 'route', method: exchange.method, path },
       createValueLookup(replica.store),
@@ -118,15 +116,9 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
     const isPlain = isCleanUnescapedPath(sent)
     const path = isPlain ? sent : decodePath(sent)
     // etcd's HTTP server rejects malformed URLs before any handler runs, so they get no CORS or OPTIONS handling.
-    if (path === undefined || (query !== '' && hasControlCharacter(query))) {
-      respondBadRequest(asked)
-      return
-    }
+    if (path === undefined || (query !== '' && hasControlCharacter(query))) return respondBadRequest(asked)
     const exchange = withOrigin(asked)
-    if (exchange.method === 'OPTIONS') {
-      exchange.respond(200, '', '')
-      return
-    }
+    if (exchange.method === 'OPTIONS') return exchange.respond(200, '', '')
     const cleaned = isPlain ? path : cleanGoPath(path)
     if (cleaned === path) serve(exchange, path, query)
     else respondMoved(exchange, cleaned, query)

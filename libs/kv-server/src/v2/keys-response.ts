@@ -43,32 +43,22 @@ export function createKeysResponder(replica: Replica, bodies: EventJsonCache, sl
         case 'changed': {
           const { event } = outcome
           const status = event.previous === undefined ? 201 : 200
-          exchange.respond(status, headOf(event.index, index, term), bodies.textOf(event))
-          return
+          return exchange.respond(status, headOf(event.index, index, term), bodies.textOf(event))
         }
-        case 'file':
-          exchange.respond(
-            200,
-            headOf(outcome.index, index, term),
-            renderValueResponse(outcome.node, path, replica.nowMs(), replica.clockOffsetMs()),
-          )
-          return
-        case 'listing':
-          sliced.send(
-            exchange,
-            openListingBody(outcome, path, replica.nowMs(), replica.clockOffsetMs()),
-            headOf(outcome.index, index, term),
-            readAgain,
-          )
-          return
+        case 'file': {
+          const body = renderValueResponse(outcome.node, path, replica.nowMs(), replica.clockOffsetMs())
+          return exchange.respond(200, headOf(outcome.index, index, term), body)
+        }
+        case 'listing': {
+          const body = openListingBody(outcome, path, replica.nowMs(), replica.clockOffsetMs())
+          return sliced.send(exchange, body, headOf(outcome.index, index, term), readAgain)
+        }
         case 'refused':
-          respondError(exchange, start, outcome.code, outcome.cause, outcome.index)
-          return
+          return respondError(exchange, start, outcome.code, outcome.cause, outcome.index)
         case 'synced':
-          exchange.respond(200, headOf(outcome.index, index, term), '')
-          return
+          return exchange.respond(200, headOf(outcome.index, index, term), '')
         default:
-          outcome satisfies never
+          return outcome satisfies never
       }
     },
   }

@@ -119,31 +119,19 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
 
   return (exchange, key, query) => {
     const { method } = exchange
-    if (!isKeysMethod(method)) {
-      respondMethodNotAllowed(exchange, 'HEAD,GET,PUT,POST,DELETE')
-      return
-    }
+    if (!isKeysMethod(method)) return respondMethodNotAllowed(exchange, 'HEAD,GET,PUT,POST,DELETE')
     const path = storePathOf(key)
     const request = requestOf(exchange, method, path, query, replica)
-    if (request.kind === 'refused') {
-      refuse(exchange, request)
-      return
-    }
+    if (request.kind === 'refused') return refuse(exchange, request)
     const cause = refusalAtGate(exchange, path, request)
-    if (cause !== undefined) {
-      refuse(exchange, { code: 110, cause })
-      return
-    }
+    if (cause !== undefined) return refuse(exchange, { code: 110, cause })
     const isWrite = method !== 'GET' && method !== 'HEAD'
     authorizer.check(exchange, { kind: 'key', key, isWrite, isRecursive: request.isRecursive }, (asSent) => {
       const permission =
         asSent === 'allowed' && usesKeyItself(key, path, method, request) && !mayUse(exchange, path, isWrite)
           ? 'refused'
           : asSent
-      if (permission !== 'allowed') {
-        refuse(exchange, refusalOf(permission))
-        return
-      }
+      if (permission !== 'allowed') return refuse(exchange, refusalOf(permission))
       events.received(method)
       perform(exchange, key, path, request)
     })

@@ -82,10 +82,7 @@ export function createChunkedResponder(timers: Timers): ChunkedResponder {
   return {
     send: (exchange, body, head, readAgain) => {
       const first = body.next()
-      if (body.isComplete) {
-        exchange.respond(200, head, first)
-        return
-      }
+      if (body.isComplete) return exchange.respond(200, head, first)
       if (exchange.method === 'HEAD') {
         // The length is unknown without rendering the whole body. etcd sends no `Content-Length` for large answers
         // either.
@@ -93,10 +90,7 @@ export function createChunkedResponder(timers: Timers): ChunkedResponder {
         exchange.stream(200, head).end()
         return
       }
-      if (openCount < largeReadsMax) {
-        begin(exchange, first, body, head)
-        return
-      }
+      if (openCount < largeReadsMax) return begin(exchange, first, body, head)
       body.close()
       let isGone = false
       exchange.onGone(() => {
