@@ -101,3 +101,16 @@ it('prints a warning that only the daemon can give, beside one that the client h
   const { stderr } = await run('submit', 'egg')
   expect(stderr.match(/Conflict\b.*\n|MachineOf goes round in a circle/g)).toHaveLength(2)
 })
+
+it('waits for the result of an earlier start while the service is in its first second', async () => {
+  write('young.service')
+  await run('start', '--no-block', 'young')
+  await cluster.clock.advance(100)
+  expect(cluster.runsOn('young.service')).toHaveLength(1)
+  expect(await run('start', 'young')).toEqual({
+    exit: 0,
+    stdout: expect.stringContaining('Unit young.service launched on'),
+    stderr: '',
+  })
+  expect((await run('start', 'young')).stderr).toContain('young.service runs already')
+})

@@ -73,7 +73,7 @@ async function* ensureActive(
   if (hasExited && !(isOriginal && isGlobal))
     return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
   if (isOriginal) return waitForOriginals ? unit : 'done'
-  if (states.length === 0 || !states.every(verb === 'start' ? isUnitRunning : isLoaded))
+  if (states.length === 0 || !states.every(verb === 'start' ? hasStarted : isLoaded))
     return { ...unit, statesBefore: [] }
   yield { kind: 'already', unit: name, state: verb === 'start' ? 'running' : 'loaded', machineIds }
   return 'done'
@@ -82,6 +82,9 @@ async function* ensureActive(
 const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
   state.hash !== hash ||
   (isUnitRunning(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
+
+/** A service is active as soon as it is forked. While the agent's check is pending, it may still fail its start. */
+const hasStarted = (state: FleetUnitState): boolean => isUnitRunning(state) && state.report?.start?.status !== 'pending'
 
 const isLoaded = ({ loadState }: FleetUnitState): boolean => loadState === 'loaded'
 
