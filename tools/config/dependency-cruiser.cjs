@@ -97,6 +97,8 @@ module.exports = {
           tests,
           '^libs/replica/src/(threads/|transport/|open-replica\\.ts$|worker\\.ts$)',
           '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          // The file in the data directory that records a forced start; the replica gets it as a port.
+          '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.
           '^libs/trust/src/trust-directory\\.ts$',
           // The data directory, for decideMemberOrProxy and openProxy.
