@@ -12,7 +12,7 @@ export type MachineRef = number | string | TestMachine
 
 export type TestClusterOptions = {
   /** How many machines there are (default 3), or the settings of each. */
-  readonly machines?: number | readonly Pick<TestMachineOptions, 'metadata' | 'config' | 'ports'>[] | undefined
+  readonly machines?: number | readonly Omit<TestMachineOptions, 'clock' | 'kv' | 'index' | 'systemd'>[] | undefined
   /** fleetd's settings on every machine. */
   readonly config?: FleetConfig | undefined
 }

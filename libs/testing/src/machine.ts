@@ -42,8 +42,12 @@ export type TestMachineOptions = {
   readonly clock: ManualClock
   /** A connection of its own, from `ModelKv.connect`. */
   readonly kv: ModelKv
-  /** Position in the cluster, from 0. The machine's ID, address and random seed follow from it. */
+  /** Position in the cluster, from 0. The machine's random seed and its default ID and address follow from it. */
   readonly index: number
+  readonly id?: string | undefined
+  readonly publicIp?: string | undefined
+  /** Default: the machine publishes none. */
+  readonly hostName?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined
   readonly config?: FleetConfig | undefined
   /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
@@ -61,7 +65,7 @@ export const testMachineId = (index: number): string =>
 /** A machine whose fleetd has not been started yet. */
 export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { clock, index, metadata = {}, config, ports, systemd = createFakeSystemd({ clock }) } = options
-  const id = testMachineId(index)
+  const { id = testMachineId(index), publicIp = addressOf(index), hostName } = options
   const log: LogLine[] = []
   let { kv } = options
   let boot = 1
@@ -106,7 +110,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         ...ports,
         kv: withoutFound(kv),
         units: systemd.open(),
-        machine: { id, bootId: `boot-${boot}`, publicIp: addressOf(index), metadata },
+        machine: { id, bootId: `boot-${boot}`, publicIp, hostName, metadata },
         config: { ...config, ...overrides },
         records,
         isRestarting: async () => isRestarting,
