@@ -1,6 +1,6 @@
 import type { HostUnit } from '@cluster/unit-manager'
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
+import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn, type World } from './world.ts'
 
 const own = (name: string, more: Partial<HostUnit> = {}): HostUnit => ({
   name,
@@ -13,25 +13,25 @@ const own = (name: string, more: Partial<HostUnit> = {}): HostUnit => ({
 })
 
 /** A machine of the cluster with services of its own. */
-function worldWith(...units: readonly HostUnit[]): World {
-  const world = createWorld()
+async function worldWith(...units: readonly HostUnit[]): Promise<World> {
+  const world = await createWorld()
   world.ownUnits.push(...units)
   return world
 }
 
 describe('fleetctl adopt', () => {
   it('says what it would do, and does nothing without a yes', async () => {
-    const world = worldWith(own('web.service'))
+    const world = await worldWith(own('web.service'))
     const { exit, stdout, stderr } = await fleetctlIn(world, ['adopt', 'web'], { stdin: 'n\n' })
     expect(stdout).toContain('web.service runs here as process 42, from /etc/systemd/system/web.service\n')
     expect([exit, stderr]).toEqual([1, 'Take them over? [y/N] Nothing done\n'])
-    expect(world.cluster.units.size).toBe(0)
+    expect(await unitsIn(world)).toEqual([])
   })
 
   it('gives the unit to the cluster, with its drop-ins, for this machine', async () => {
     const [file] = own('web.service').files
     const dropIn = { path: '/etc/systemd/system/web.service.d/port.conf', text: '[Service]\nEnvironment=PORT=80\n' }
-    const world = worldWith(own('web.service', { files: file === undefined ? [] : [file, dropIn] }))
+    const world = await worldWith(own('web.service', { files: file === undefined ? [] : [file, dropIn] }))
     const { exit, stdout } = await fleetctlIn(world, ['adopt', '--yes', 'web.service'])
     expect([exit, stdout]).toEqual([0, expect.stringContaining('still runs as process 42')])
     expect((await fleetctlIn(world, ['cat', 'web'])).stdout).toBe(
@@ -40,7 +40,7 @@ describe('fleetctl adopt', () => {
   })
 
   it.each(['web', '--all'])('%s shows later what was changed by hand', async (word) => {
-    const world = worldWith(own('web.service'))
+    const world = await worldWith(own('web.service'))
     await fleetctlIn(world, ['adopt', '--yes', 'web.service'])
     expect(await fleetctlIn(world, ['adopt', 'web'])).toMatchObject({
       exit: 0,
@@ -77,34 +77,38 @@ describe('fleetctl adopt', () => {
       'belongs to a package',
     ],
   ])('refuses %s', async (_, unit, why) => {
-    const { exit, stderr } = await fleetctlIn(worldWith(unit), ['adopt', '--yes', unit.name])
+    const { exit, stderr } = await fleetctlIn({ ...(await readOnlyEmptyWorld()), ownUnits: [unit] }, [
+      'adopt',
+      '--yes',
+      unit.name,
+    ])
     expect([exit, stderr]).toEqual([1, expect.stringContaining(why)])
   })
 
   it('--all takes what can be taken, and names what it leaves out', async () => {
-    const world = worldWith(own('web.service'), own('fleetd.service'), own('db.service'))
+    const world = await worldWith(own('web.service'), own('fleetd.service'), own('db.service'))
     expect(await fleetctlIn(world, ['adopt', '--all', '--yes'])).toMatchObject({
       exit: 0,
       stderr: 'fleetd.service is left out: the cluster itself needs it\n',
     })
-    expect([...world.cluster.units.keys()].sort()).toEqual(['db.service', 'web.service'])
+    expect(await unitsIn(world)).toEqual(['db.service', 'web.service'])
   })
 
   it('takes a unit only together with all that need it at boot', async () => {
-    const world = worldWith(
+    const world = await worldWith(
       own('db.service', { neededBy: ['web.service'] }),
       own('web.service', { neededBy: ['web.socket'] }),
       own('web.socket'),
     )
     const { exit, stderr } = await fleetctlIn(world, ['adopt', '--yes', 'db', 'web'])
-    expect([exit, world.cluster.units.size]).toEqual([1, 0])
+    expect([exit, await unitsIn(world)]).toEqual([1, []])
     expect(stderr).toMatch(/^db.service cannot .*: web.service needs it.*\nweb.service cannot .*: web.socket needs it/)
     expect(await fleetctlIn(world, ['adopt', '--yes', 'web', 'web.socket'])).toMatchObject({ exit: 0 })
     expect(await fleetctlIn(world, ['adopt', '--yes', 'db'])).toMatchObject({ exit: 0 })
   })
 
   it('needs units, or --all, and not both', async () => {
-    expect((await fleetctlIn(createWorld(), ['adopt'])).exit).toBe(2)
-    expect((await fleetctlIn(createWorld(), ['adopt', '--all', 'web'])).exit).toBe(2)
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt'])).exit).toBe(2)
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt', '--all', 'web'])).exit).toBe(2)
   })
 })

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { createWorld, fleetctlIn } from './run-fleetctl.ts'
+import { createWorld, fleetctlIn } from './world.ts'
 
 it('auth gives roles, takes them, and explains what they allow', async () => {
-  const world = createWorld()
+  const world = await createWorld()
   const run = async (...argv: readonly string[]) => {
-    const { exit, stdout, stderr } = await fleetctlIn(world, ['auth', ...argv])
+    const { exit, stdout, stderr } = await fleetctlIn(world, ['auth', ...argv], { stdin: 'a long password' })
     return { exit, said: stdout + stderr }
   }
   expect(await run('grant', 'deploy', 'operator:web@*', 'viewer')).toEqual({
@@ -34,7 +34,7 @@ it('auth gives roles, takes them, and explains what they allow', async () => {
   expect((await run('revoke', 'deploy', 'viewer')).said).toBe('deploy still has operator:web@*.\n')
   expect((await run('revoke', 'deploy')).said).toBe('deploy has no role any more.\n')
   expect((await run('revoke', 'deploy')).said).toBe('Nothing done: deploy does not have any role\n')
-  expect((await run('token', 'deploy')).said).toBe('deploy-0123456789\n')
+  expect((await run('token', 'deploy')).said).toMatch(/^[\w-]{43}\n$/)
   expect((await run('revoke', 'deploy')).said).toBe('deploy has no role any more.\n')
   expect((await run('grant')).exit).toBe(2)
   expect((await run('gra', 'x')).exit).toBe(2)

@@ -1,6 +1,6 @@
 import type { FileReadResult } from '@cluster/fleet-ops'
 import { expect, it } from 'vitest'
-import { createWorld, fleetctlIn } from './run-fleetctl.ts'
+import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn } from './world.ts'
 
 const unit = (...fleet: string[]): string =>
   `[Service]\nExecStart=/bin/true\n${fleet.length > 0 ? `[X-Fleet]\n${fleet.join('\n')}\n` : ''}`
@@ -91,10 +91,10 @@ it.each<readonly [string, Readonly<Record<string, string | FileReadResult>>, rea
     expect.stringContaining('256'),
   ],
 ])('%s: one clear error, and nothing is sent', async (_, files, args, stderr) => {
-  const world = createWorld()
+  const world = await readOnlyEmptyWorld()
   for (const [path, file] of Object.entries(files)) world.files.set(path, file)
   expect(await fleetctlIn(world, ['start', ...args])).toMatchObject({ exit: 1, stdout: '', stderr })
-  expect(world.cluster.units.size).toBe(0)
+  expect(await unitsIn(world)).toEqual([])
 })
 
 it.each([
@@ -110,13 +110,13 @@ it.each([
     'write one pair for each value that will do: zone=a zone=b',
   ],
 ])('%s is accepted with a warning', async (_, text, words) => {
-  const world = createWorld()
+  const world = await createWorld()
   world.files.set('a.service', text)
   expect(await fleetctlIn(world, ['submit', 'a'])).toMatchObject({ exit: 0, stderr: expect.stringContaining(words) })
 })
 
 it.each([true, false])("on a terminal, submit's error cites the line: %s", async (isTerminal) => {
-  const world = createWorld()
+  const world = await readOnlyEmptyWorld()
   world.files.set('a.service', '[Unit]\nDescription=x\nRestartAlways\n')
   const { stderr } = await fleetctlIn(world, ['submit', 'a'], { isTerminal })
   expect(stderr).toBe(

@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest'
-import { fleetctlIn } from './run-fleetctl.ts'
-import { first, runningWorld, third } from './running-world.ts'
+import { readOnlyRunningWorld, runningWorld, service } from './running-world.ts'
+import { first, fleetctlIn, loseMachine, third } from './world.ts'
 
 it('status without a unit shows the whole cluster', async () => {
-  const world = await runningWorld()
-  world.cluster.engine = first
+  const world = await readOnlyRunningWorld()
   const seen = await fleetctlIn(world, ['status'])
   expect(seen).toMatchObject({ exit: 0, stderr: '' })
   expect(seen.stdout).toMatchSnapshot()
@@ -14,7 +13,6 @@ it('status without a unit shows the whole cluster', async () => {
 
 it('status names what waits and why, cordons and the brake, each with the next command', async () => {
   const world = await runningWorld()
-  world.cluster.engine = first
   world.files.set('needy.service', '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=disk=tape\n')
   await fleetctlIn(world, ['start', '--no-block', 'needy.service'])
   await fleetctlIn(world, ['cordon', '3c'])
@@ -33,19 +31,22 @@ it.each([
   ['at-most-one', ['waiting']],
   ['condition', []],
 ])('status of a unit that its machine has not started: %s', async (kind, kinds) => {
-  const world = await runningWorld()
-  world.cluster.engine = first
+  const world = await readOnlyRunningWorld()
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
   const report = { reason: { kind, text: 'why' } }
-  world.cluster.units.get('a.service')?.running.set(first, { hash: '', launched: true, state, report })
+  world.api.overrides.listStates = async (query) =>
+    (await world.cluster.client.listStates(query)).map((real) =>
+      real.name === 'a.service' ? { ...real, ...state, report } : real,
+    )
   const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
   expect(troubles).toMatchObject(kinds.map((one) => ({ kind: one, about: 'a.service' })))
 })
 
 it('status counts the units of a lost machine as waiting', async () => {
   const world = await runningWorld()
-  world.cluster.engine = first
-  world.cluster.machines.pop()
+  world.files.set('c.service', service('[X-Fleet]', `MachineID=${third}`))
+  await fleetctlIn(world, ['start', '--replace', 'c'])
+  await loseMachine(world, third)
   const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
   expect(troubles).toMatchObject([{ kind: 'waiting', about: 'c.service' }])
 })
@@ -61,10 +62,9 @@ const members = (...behind: readonly (number | undefined)[]) =>
   }))
 
 it('status names a store member that is away, and a certificate that was not renewed', async () => {
-  const world = await runningWorld()
-  world.cluster.engine = first
-  world.cluster.store = { mayFail: 0, members: members(0, undefined, 0) }
-  world.cluster.certificates = [
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.store = async () => ({ mayFail: 0, members: members(0, undefined, 0) })
+  world.api.overrides.certificates = async () => [
     { machineId: first, notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false },
     { machineId: third, notAfter: '2030-01-05T10:00:00.000Z', isOverdue: true },
     { machineId: 'of a machine that has left', notAfter: '2020-01-01T00:00:00.000Z', isOverdue: true },
@@ -75,41 +75,43 @@ it('status names a store member that is away, and a certificate that was not ren
 })
 
 it('status names a machine that has a good certificate, and is away', async () => {
-  const world = await runningWorld()
-  world.cluster.engine = first
-  world.cluster.certificates = [{ machineId: '4d'.repeat(16), notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false }]
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.certificates = async () => [
+    { machineId: '4d'.repeat(16), notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false },
+  ]
   const { exit, stdout } = await fleetctlIn(world, ['status'])
   const said = ' is away\n  -> start it; if it is gone for good: fleetctl machine revoke 4d4d4d4d\n'
   expect([exit, stdout]).toEqual([1, expect.stringContaining(said)])
 })
 
 it('status passes on what a store member complains of', async () => {
-  const world = await runningWorld()
-  world.cluster.engine = first
-  world.cluster.store = { mayFail: 0, members: members(0).map((one) => ({ ...one, problems: ['the disk is slow'] })) }
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.store = async () => ({
+    mayFail: 0,
+    members: members(0).map((one) => ({ ...one, problems: ['the disk is slow'] })),
+  })
   const seen = await fleetctlIn(world, ['status'])
   expect([seen.exit, seen.stdout]).toEqual([1, expect.stringContaining('10.77.0.11:2380 says: the disk is slow')])
 })
 
 it('status says only once that a store member is away', async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   const complaining = members(0, undefined, 0).map((one) => ({ ...one, problems: ['member a1 is not reached'] }))
-  world.cluster.store = { mayFail: 0, members: complaining }
+  world.api.overrides.store = async () => ({ mayFail: 0, members: complaining })
   expect((await fleetctlIn(world, ['status'])).stdout.match(/the store member at/g)).toHaveLength(1)
 })
 
 it('status of a store without a quorum names the missing members', async () => {
-  const world = await runningWorld()
-  world.cluster.store = { mayFail: -1, members: members(0, undefined, undefined) }
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.store = async () => ({ mayFail: -1, members: members(0, undefined, undefined) })
   const seen = await fleetctlIn(world, ['status'])
   expect(seen.exit).toBe(1)
   expect(seen.stdout).toMatchSnapshot()
 })
 
 it('status reports an unreachable fleetd', async () => {
-  const world = await runningWorld()
-  world.cluster.engine = first
-  world.cluster.failWith = () => new Error('fleetd is away')
+  const world = await readOnlyRunningWorld()
+  world.api.failWith = () => new Error('fleetd is away')
   const seen = await fleetctlIn(world, ['status'], { isTerminal: true })
   expect(seen).toMatchObject({ exit: 1, stdout: '' })
   expect(seen.stderr).toContain('Error asking the cluster: fleetd is away')

@@ -6,7 +6,7 @@ import { readCertificate } from '@cluster/pki'
 import { readJoinToken } from '@cluster/trust'
 import { isTokenForOtherCluster, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { afterAll, expect, it } from 'vitest'
-import { createWorld, fleetctlIn } from './run-fleetctl.ts'
+import { fleetctlIn, readOnlyEmptyWorld } from './world.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetctl-cluster-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -14,8 +14,9 @@ afterAll(() => rmSync(folder, { recursive: true }))
 /** A machine on which `cluster init` was run. */
 async function firstMachine() {
   const home = mkdtempSync(join(folder, 'machine-'))
+  const world = await readOnlyEmptyWorld()
   const fleetctl = (words: string, stdin = '') =>
-    fleetctlIn(createWorld(), [...words.split(' '), '--dir', home, '--config', join(home, 'fleet.conf')], { stdin })
+    fleetctlIn(world, [...words.split(' '), '--dir', home, '--config', join(home, 'fleet.conf')], { stdin })
   expect(await fleetctl('cluster init 127.0.0.1')).toMatchObject({ exit: 0 })
   const [, token = ''] = (await fleetctl('token create --store')).stdout.split("'")
   return { fleetctl, token, files: resolveTrustDirectoryPaths(join(home, 'trust')) }

@@ -1,64 +1,62 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
+import { advance, first, fleetctlIn, readOnlyEmptyWorld, unitsIn, type World, worldWith } from './world.ts'
 
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/sleep infinity\n${lines.join('\n')}\n`
-const worldWith = (files: Readonly<Record<string, string>>): World => {
-  const world = createWorld()
-  for (const [path, text] of Object.entries(files)) world.files.set(path, text)
-  return world
-}
 const started = async (...names: string[]): Promise<World> => {
-  const world = worldWith(Object.fromEntries(names.map((name) => [name, service()])))
+  const world = await worldWith(Object.fromEntries(names.map((name) => [name, service()])))
   await fleetctlIn(world, ['start', ...names])
-  world.cluster.requests.length = 0
+  world.api.requests.length = 0
   return world
 }
-const changes = ({ cluster }: World): readonly string[] =>
-  cluster.requests.filter((request) => /^(PUT|DELETE)/.test(request))
+const changes = ({ api }: World): readonly string[] => api.requests.filter((request) => /^(PUT|DELETE)/.test(request))
 
 describe('start', () => {
   it('sends the content and the target state of a new unit in one request', async () => {
-    const world = worldWith({ 'a.service': service() })
+    const world = await worldWith({ 'a.service': service() })
     expect(await fleetctlIn(world, ['start', 'a'])).toMatchObject({ exit: 0 })
     expect(changes(world)).toEqual(['PUT a.service options launched'])
   })
 
   it('returns as soon as the agent reports the start, which for a simple service takes one second', async () => {
-    const world = worldWith({ 'a.service': service(), 'b.service': service('Type=notify') })
+    const world = await worldWith({ 'a.service': service(), 'b.service': service('Type=notify') })
     expect((await fleetctlIn(world, ['start', 'b'])).elapsedMs).toBeLessThan(100)
     expect((await fleetctlIn(world, ['start', 'a'])).elapsedMs).toBeLessThan(1300)
   })
 
   it('takes a unit given twice, by name and by path, once', async () => {
-    const world = worldWith({ 'a.service': service() })
+    const world = await worldWith({ 'a.service': service() })
     await fleetctlIn(world, ['start', 'a', 'a.service', './a.service'])
     expect(changes(world)).toHaveLength(1)
   })
 
   it('takes files by a pattern that no shell expanded, in order of name, units only', async () => {
-    const world = worldWith({ 'units/b.service': service(), 'units/a.service': service(), 'units/README.md': 'x' })
+    const world = await worldWith({
+      'units/b.service': service(),
+      'units/a.service': service(),
+      'units/README.md': 'x',
+    })
     const { stdout } = await fleetctlIn(world, ['start', '--no-block', 'units/*'])
     expect(stdout.split('\n').slice(0, 2)).toEqual(['Unit a.service inactive', 'Unit b.service inactive'])
     expect(changes(world)).toHaveLength(2)
   })
 
   it('prefers a file whose name is the pattern', async () => {
-    const world = worldWith({ 'a[1].service': service(), 'a1.service': service() })
+    const world = await worldWith({ 'a[1].service': service(), 'a1.service': service() })
     expect((await fleetctlIn(world, ['start', 'a[1].service'])).stderr).toContain("invalid character '['")
   })
 
   it('reads the list once for many units', async () => {
     const files = Object.fromEntries(Array.from({ length: 40 }, (_, index) => [`u${index}.service`, service()]))
-    const world = worldWith(files)
+    const world = await worldWith(files)
     expect((await fleetctlIn(world, ['start', ...Object.keys(files)])).exit).toBe(0)
-    expect(world.cluster.requests.some((request) => request.startsWith('GET'))).toBe(false)
-    expect(world.cluster.requests.length).toBeLessThan(60)
+    expect(world.api.requests.some((request) => request.startsWith('GET'))).toBe(false)
+    expect(world.api.requests.length).toBeLessThan(60)
   })
 
   it('says on Ctrl-C that the target state stays in effect', async () => {
-    const world = worldWith({ 'a.service': service() })
-    world.cluster.stuck.add('a.service')
+    const world = await worldWith({ 'a.service': service() })
+    world.cluster.machine(first).systemd.disconnect()
     expect(await fleetctlIn(world, ['start', 'a'], { interruptAfterMs: 3000 })).toEqual({
       exit: 130,
       stdout: 'Unit a.service inactive\n',
@@ -68,14 +66,14 @@ describe('start', () => {
   })
 
   it('shows the progress of the wait on a terminal', async () => {
-    const world = worldWith({ 'a.service': service() })
-    world.cluster.stuck.add('a.service')
+    const world = await worldWith({ 'a.service': service() })
+    world.cluster.machine(first).systemd.disconnect()
     const { stderr } = await fleetctlIn(world, ['start', '--block-attempts=2', 'a'], { isTerminal: true })
     expect(stderr).toContain('waiting for a.service to start (1 s)')
   })
 
   it('refuses to start a local template, and does not submit it', async () => {
-    const world = worldWith({ 'a@.service': service() })
+    const world = await worldWith({ 'a@.service': service() })
     expect((await fleetctlIn(world, ['start', 'a@'])).exit).toBe(1)
     expect(changes(world)).toEqual([])
   })
@@ -97,8 +95,8 @@ describe('a daemon that fails', () => {
     [['list-unit-files'], 'Error retrieving list of units from repository: fleetd cannot'],
     [['list-machines'], 'Error retrieving list of active machines from fleet API (fleetd cannot'],
   ])('%j says so, with the remedy', async (argv, beginning) => {
-    const world = createWorld()
-    world.cluster.failWith = down
+    const world = await readOnlyEmptyWorld()
+    world.api.failWith = down
     const { exit, stdout, stderr } = await fleetctlIn(world, argv)
     expect([exit, stdout]).toEqual([1, ''])
     expect(stderr.startsWith(beginning)).toBe(true)
@@ -106,8 +104,8 @@ describe('a daemon that fails', () => {
   })
 
   it('in the middle of several units: what was done and what was not', async () => {
-    const world = worldWith({ 'a.service': service(), 'b.service': service(), 'c.service': service() })
-    world.cluster.failWith = (request) => (request.startsWith('PUT b.service') ? down() : undefined)
+    const world = await worldWith({ 'a.service': service(), 'b.service': service(), 'c.service': service() })
+    world.api.failWith = (request) => (request.startsWith('PUT b.service') ? down() : undefined)
     const { exit, stderr } = await fleetctlIn(world, ['start', 'a', 'b', 'c'])
     expect(exit).toBe(1)
     expect(stderr).toContain('failed creating unit b.service: fleetd cannot')
@@ -115,8 +113,8 @@ describe('a daemon that fails', () => {
   })
 
   it('by Ctrl-C between several units: lists what was done and what was not', async () => {
-    const world = worldWith({ 'a.service': service(), 'b.service': service() })
-    world.cluster.failWith = (request) =>
+    const world = await worldWith({ 'a.service': service(), 'b.service': service() })
+    world.api.failWith = (request) =>
       request.startsWith('PUT b') ? new FleetApiError('fleet-api/aborted', 'given up') : undefined
     const { exit, stderr } = await fleetctlIn(world, ['start', 'a', 'b'])
     expect([exit, stderr]).toEqual([
@@ -126,13 +124,13 @@ describe('a daemon that fails', () => {
   })
 
   it('during a wait is retried for a limited time', async () => {
-    const world = worldWith({ 'a.service': service(), 'b.service': service() })
+    const world = await worldWith({ 'a.service': service(), 'b.service': service() })
     let failures = 0
     const isWaiting = (request: string): boolean =>
-      request.startsWith('STATES') && world.cluster.requests.some((each) => each.startsWith('PUT'))
-    world.cluster.failWith = (request) => (isWaiting(request) && failures++ < 5 ? down() : undefined)
+      request.startsWith('STATES') && world.api.requests.some((each) => each.startsWith('PUT'))
+    world.api.failWith = (request) => (isWaiting(request) && failures++ < 5 ? down() : undefined)
     expect((await fleetctlIn(world, ['start', 'a'])).exit).toBe(0)
-    world.cluster.requests.length = 0
+    world.api.requests.length = 0
     failures = Number.NEGATIVE_INFINITY
     const { exit, stderr } = await fleetctlIn(world, ['start', 'b'])
     expect(exit).toBe(1)
@@ -143,7 +141,7 @@ describe('a daemon that fails', () => {
 describe('stop and unload', () => {
   it('continue with the other units when one request fails', async () => {
     const world = await started('a.service', 'b.service')
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       request.startsWith('PUT a') ? new FleetApiError('fleet-api/server-failed', 'HTTP 500') : undefined
     const { exit, stderr } = await fleetctlIn(world, ['stop', 'a', 'b'])
     expect(exit).toBe(1)
@@ -151,7 +149,7 @@ describe('stop and unload', () => {
   })
 
   it('do not wait for ever for a unit that no machine qualifies for', async () => {
-    const world = worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=no=such') })
+    const world = await worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=no=such') })
     await fleetctlIn(world, ['start', '--no-block', 'a'])
     expect(await fleetctlIn(world, ['stop', 'a'])).toMatchObject({ exit: 0, stdout: 'Unit a.service inactive\n' })
   })
@@ -167,7 +165,7 @@ describe('destroy', () => {
   it('waits until no machine has the unit', async () => {
     const world = await started('a.service')
     await fleetctlIn(world, ['destroy', 'a'])
-    expect(world.cluster.units.size).toBe(0)
+    expect(await unitsIn(world)).toEqual([])
   })
 
   it('does not wait with --no-block', async () => {
@@ -177,7 +175,7 @@ describe('destroy', () => {
 
   it('destroys a unit that the daemon cannot read, and those named with it', async () => {
     const world = await started('a.service', 'bad.service')
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       request === 'GET bad.service' ? new FleetApiError('fleet-api/server-failed', 'HTTP 500') : undefined
     const { exit, stdout } = await fleetctlIn(world, ['destroy', '--no-block', 'a', 'bad'])
     expect({ exit, stdout }).toEqual({ exit: 0, stdout: 'Destroyed a.service\nDestroyed bad.service\n' })
@@ -185,7 +183,7 @@ describe('destroy', () => {
 
   it('finds a unit that cannot be read among many, of which it reads the list', async () => {
     const world = await started('a.service', 'bad.service')
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       request === 'GET bad.service' ? new FleetApiError('fleet-api/server-failed', 'HTTP 500') : undefined
     const many = Array.from({ length: 8 }, (_, index) => `no${index}`)
     const { stdout } = await fleetctlIn(world, ['destroy', '--no-block', 'bad', ...many])
@@ -198,9 +196,8 @@ describe('JSON', () => {
     JSON.parse((await fleetctlIn(world, [...argv, '--output', 'json'])).stdout)
 
   it('of start, stop and destroy has one result per unit, and no other output', async () => {
-    const world = worldWith({ 'a.service': service() })
-    const machine = world.cluster.machines[0]?.id
-    const about = { unit: 'a.service', machine }
+    const world = await worldWith({ 'a.service': service() })
+    const about = { unit: 'a.service', machine: first }
     expect(await json(world, 'start', 'a')).toEqual([
       { ...about, action: 'created', targetState: 'launched', currentState: 'launched', reason: null },
     ])
@@ -233,20 +230,20 @@ describe('why', () => {
   })
 
   it('runs the planner locally when the daemon is an original one', async () => {
-    const world = worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=disk=hdd') })
+    const world = await worldWith({ 'a.service': service('[X-Fleet]', 'MachineMetadata=disk=hdd') })
     await fleetctlIn(world, ['start', '--no-block', 'a'])
-    world.cluster.isOriginal = true
+    world.api.isOriginal = true
     const { exit, stdout } = await fleetctlIn(world, ['why', 'a'])
     expect(exit).toBe(0)
     expect(stdout).toMatchSnapshot()
   })
 
   it('tells of a unit that systemd cannot load', async () => {
-    const world = worldWith({ 'a.service': '[Unit]\nDescription=nothing to run\n' })
+    const world = await worldWith({ 'a.service': '[Unit]\nDescription=nothing to run\n' })
     await fleetctlIn(world, ['start', '--no-block', 'a'])
-    world.cluster.tick()
+    await advance(world)
     expect((await fleetctlIn(world, ['why', 'a'])).stdout).toContain(
-      'systemd says inactive (dead): the unit has no ExecStart=',
+      'systemd says inactive (dead): systemd refuses the unit file: Service has no ExecStart=',
     )
   })
 
@@ -259,7 +256,9 @@ describe('why', () => {
     [['completion', 'tcsh'], 2],
     [['completion', 'bash'], 0],
     [['verify'], 2],
-  ])('%j ends with %i', async (argv, exit) => expect((await fleetctlIn(createWorld(), argv)).exit).toBe(exit))
+  ])('%j ends with %i', async (argv, exit) =>
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), argv)).exit).toBe(exit),
+  )
 })
 
 it.each([
@@ -268,5 +267,5 @@ it.each([
   [['cat'], 'One unit file must be provided\n', 1],
   [['journal', 'a', 'b'], 'One unit file must be provided.\n', 1],
 ])('%j says %j and ends with %i, as recorded', async (argv, stderr, exit) =>
-  expect(await fleetctlIn(createWorld(), argv)).toMatchObject({ stderr, exit }),
+  expect(await fleetctlIn(await readOnlyEmptyWorld(), argv)).toMatchObject({ stderr, exit }),
 )

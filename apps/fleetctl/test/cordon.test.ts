@@ -1,12 +1,31 @@
 import { FleetApiError } from '@cluster/fleet-api'
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
-import { first, runningWorld, second, third } from './running-world.ts'
+import { readOnlyRunningWorld, runningWorld } from './running-world.ts'
+import {
+  advance,
+  failoverMs,
+  first,
+  fleetctlIn,
+  loseMachine,
+  readOnlyEmptyWorld,
+  second,
+  third,
+  type World,
+} from './world.ts'
 
-const changes = ({ cluster }: World): readonly string[] =>
-  cluster.requests.filter((request) => /^(UN)?CORDON|^DELETE/.test(request))
-const placesIn = ({ cluster }: World): Readonly<Record<string, string | undefined>> =>
-  Object.fromEntries(Array.from(cluster.units, ([name, { machineId }]) => [name, machineId]))
+const changes = ({ api }: World): readonly string[] =>
+  api.requests.filter((request) => /^(UN)?CORDON|^DELETE/.test(request))
+const placesIn = async ({ cluster }: World): Promise<Readonly<Record<string, string | undefined>>> =>
+  Object.fromEntries((await cluster.client.listUnits()).map(({ name, machineId }) => [name, machineId]))
+
+/** Restarts every fleetd, so that only the given machines can become the engine's leader. */
+async function allowEngineOn(world: World, ...machineIds: readonly string[]): Promise<void> {
+  for (const machine of world.cluster.machines) {
+    await machine.stopForRestart()
+    await machine.start({ engineDisabled: !machineIds.includes(machine.id) })
+  }
+  await advance(world, failoverMs)
+}
 
 describe('cordon and uncordon', () => {
   it('say what they did, machine by machine, and list-machines shows it', async () => {
@@ -32,7 +51,7 @@ describe('cordon and uncordon', () => {
         2,
       )}\n`,
     })
-    expect(world.cluster.cordons.size).toBe(0)
+    expect(await world.cluster.client.listCordons()).toEqual([])
   })
 
   it('change nothing if one machine is unknown, and uncordon a machine that is down', async () => {
@@ -42,14 +61,14 @@ describe('cordon and uncordon', () => {
     expect(wrong.stderr).toContain('there is no machine nobody')
     expect(changes(world)).toEqual([])
     await fleetctlIn(world, ['cordon', '3c'])
-    world.cluster.machines.pop()
+    await loseMachine(world, third)
     expect((await fleetctlIn(world, ['uncordon', '3c'])).exit).toBe(0)
-    expect(world.cluster.cordons.has(third)).toBe(false)
+    expect(await world.cluster.client.listCordons()).toEqual([])
   })
 
   it('tell what was done when the daemon fails in the middle', async () => {
     const world = await runningWorld()
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       request.startsWith(`CORDON ${second}`) ? new FleetApiError('fleet-api/timeout', 'no answer') : undefined
     const { exit, stdout, stderr } = await fleetctlIn(world, ['cordon', '1a', '2b', '3c'])
     expect(exit).toBe(1)
@@ -58,14 +77,14 @@ describe('cordon and uncordon', () => {
   })
 
   it.each(['cordon', 'uncordon', 'drain'])('%s without a machine is wrong usage', async (name) => {
-    expect(await fleetctlIn(createWorld(), [name])).toMatchObject({ exit: 2, stdout: '' })
+    expect(await fleetctlIn(await readOnlyEmptyWorld(), [name])).toMatchObject({ exit: 2, stdout: '' })
   })
 
   it.each([['cordon', '1a'], ['drain', '--yes', '1a'], ['brake'], ['brake', 'release'], ['engine']])(
     '%s %s refuses an original daemon',
     async (...argv) => {
-      const world = await runningWorld()
-      world.cluster.isOriginal = true
+      const world = await readOnlyRunningWorld()
+      world.api.isOriginal = true
       const { exit, stderr } = await fleetctlIn(world, argv)
       expect([exit, stderr]).toEqual([
         1,
@@ -82,19 +101,19 @@ describe('drain', () => {
     expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' })
     expect(stdout).toMatchSnapshot()
     expect(changes(world)).toEqual([`CORDON ${first} true`])
-    expect(Object.values(placesIn(world))).not.toContain(first)
+    expect(Object.values(await placesIn(world))).not.toContain(first)
     expect((await fleetctlIn(world, ['list-machines'])).stdout).toContain('draining')
   })
 
   it('names the units that fit nowhere else, and exits with 1', async () => {
     const world = await runningWorld()
-    for (const machine of world.cluster.machines.slice(1)) machine.metadata = {}
+    await world.cluster.client.changeMetadata([{ kind: 'remove', machineId: second, key: 'disk' }])
     const { exit, stdout, stderr } = await fleetctlIn(world, ['drain', '--yes', '1a'])
     expect(exit).toBe(1)
     expect(stdout).toContain('1 unit fits nowhere else and stays')
     expect(stderr).toContain('One unit fits nowhere else and stays: db.service\n')
-    expect(placesIn(world)).toMatchObject({ 'db.service': first })
-    expect(placesIn(world)['a.service']).not.toBe(first)
+    expect(await placesIn(world)).toMatchObject({ 'db.service': first })
+    expect((await placesIn(world))['a.service']).not.toBe(first)
   })
 
   it.each([
@@ -103,7 +122,7 @@ describe('drain', () => {
     ['', 1],
     ['n', 1],
   ])('asks, and takes %j for an answer', async (stdin, exit) => {
-    const world = await runningWorld()
+    const world = await (exit === 0 ? runningWorld() : readOnlyRunningWorld())
     const outcome = await fleetctlIn(world, ['drain', '1a'], { isTerminal: true, stdin, env: { NO_COLOR: '1' } })
     expect(outcome.exit).toBe(exit)
     expect(outcome.stderr).toContain('Drain 1a000000.../10.77.0.11? 2 units move [y/N] ')
@@ -111,7 +130,7 @@ describe('drain', () => {
   })
 
   it('does nothing without a terminal and without --yes, nor when interrupted at the question', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     const { exit, stderr } = await fleetctlIn(world, ['drain', '1a'])
     expect([exit, stderr]).toEqual([1, 'Nothing done: there is no terminal to confirm on\nAdd --yes to go ahead\n'])
     const asked = await fleetctlIn(world, ['drain', '1a'], { isTerminal: true, stdin: 'interrupt' })
@@ -121,8 +140,7 @@ describe('drain', () => {
 
   it('lists the remaining units after the timeout, and says after Ctrl-C that the drain continues', async () => {
     const world = await runningWorld()
-    const { tick } = world.cluster
-    Object.assign(world.cluster, { tick: () => undefined })
+    await allowEngineOn(world)
     const late = await fleetctlIn(world, ['drain', '--yes', '--timeout', '5', '1a'])
     expect(late.exit).toBe(1)
     expect(late.elapsedMs).toBe(5000)
@@ -130,26 +148,26 @@ describe('drain', () => {
     const stopped = await fleetctlIn(world, ['drain', '--yes', '1a'], { interruptAfterMs: 3000 })
     expect(stopped.exit).toBe(130)
     expect(stopped.stderr).toContain('"fleetctl uncordon 1a000000..." ends that')
-    Object.assign(world.cluster, { tick })
+    await allowEngineOn(world, second)
     expect((await fleetctlIn(world, ['drain', '--yes', '1a'])).exit).toBe(0)
   })
 
   it('waits for units that have left and have no new place yet', async () => {
     const world = await runningWorld()
-    const { tick, units } = world.cluster
-    const takenOff = new Set<string>()
-    Object.assign(world.cluster, {
-      tick: () => {
-        const leaving = [...units].filter(([name, { machineId }]) => machineId === first && !takenOff.has(name))
-        if (world.cluster.cordons.get(first) !== true || leaving.length === 0) return tick()
-        for (const [name, stored] of leaving) {
-          stored.machineId = undefined
-          takenOff.add(name)
-        }
-      },
-    })
+    // The engine moves a unit in one round, so the two lists after the cordon imitate the moment between its writes.
+    let unplacedLists = 0
+    world.api.overrides.listUnits = async () => {
+      const units = await world.cluster.client.listUnits()
+      if (changes(world).length === 0 || unplacedLists === 2) return units
+      unplacedLists += 1
+      return units.map((unit) =>
+        ['a.service', 'db.service'].includes(unit.name)
+          ? { ...unit, machineId: undefined, currentState: 'inactive' }
+          : unit,
+      )
+    }
     const { exit, stdout } = await fleetctlIn(world, ['drain', '--yes', '1a'])
-    expect([exit, takenOff.size]).toEqual([0, 2])
+    expect([exit, unplacedLists]).toEqual([0, 2])
     expect(stdout).toContain('2 units moved off')
   })
 
@@ -157,7 +175,7 @@ describe('drain', () => {
     const world = await runningWorld()
     world.files.set('once.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n')
     await fleetctlIn(world, ['start', 'once'])
-    const place = placesIn(world)['once.service'] ?? ''
+    const place = (await placesIn(world))['once.service'] ?? ''
     const words = '1 unit has ended, and does not run again: once.service\n'
     expect((await fleetctlIn(world, ['what-if', 'lose', place])).stdout).toContain(words)
     expect((await fleetctlIn(world, ['drain', '--yes', place])).stdout).toContain(words)
@@ -196,9 +214,9 @@ describe('brake', () => {
   } as const
 
   it('tells whether it holds, and since when', async () => {
-    const world = createWorld()
+    const world = await readOnlyEmptyWorld()
     expect(await fleetctlIn(world, ['brake'])).toMatchObject({ exit: 0, stdout: 'The brake does not hold.\n' })
-    world.cluster.brake = held
+    world.api.overrides.brake = async () => held
     expect((await fleetctlIn(world, ['brake', 'status'])).stdout).toMatchSnapshot()
     expect(JSON.parse((await fleetctlIn(world, ['brake', '--output', 'json'])).stdout)).toMatchObject({
       held: true,
@@ -208,12 +226,13 @@ describe('brake', () => {
   })
 
   it('is released by one command, and only when it holds', async () => {
-    const world = createWorld()
-    world.cluster.brake = held
+    const world = await readOnlyEmptyWorld()
+    world.api.overrides = { brake: async () => held, releaseBrake: async () => 'done' }
     expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
       exit: 0,
       stdout: `Released: 20 units may leave 2b000000..., 3c000000...\n`,
     })
+    world.api.overrides = {}
     expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
       exit: 0,
       stdout: 'The brake does not hold: there is nothing to release\n',
@@ -222,21 +241,23 @@ describe('brake', () => {
   })
 
   it('refuses any other argument', async () => {
-    expect(await fleetctlIn(createWorld(), ['brake', 'hold'])).toMatchObject({ exit: 2, stdout: '' })
+    expect(await fleetctlIn(await readOnlyEmptyWorld(), ['brake', 'hold'])).toMatchObject({ exit: 2, stdout: '' })
   })
 })
 
 describe('engine', () => {
   it('shows the machine that places units', async () => {
     const world = await runningWorld()
-    world.cluster.engine = second
+    await allowEngineOn(world, second)
     expect(await fleetctlIn(world, ['engine'])).toMatchObject({ exit: 0, stdout: '2b000000.../10.77.0.12\n' })
     const { stdout } = await fleetctlIn(world, ['engine', '--output', 'json'])
     expect(JSON.parse(stdout)).toEqual({ machine: second })
   })
 
   it('fails while there is none', async () => {
-    const { exit, stdout, stderr } = await fleetctlIn(await runningWorld(), ['engine'])
+    const world = await runningWorld()
+    await allowEngineOn(world)
+    const { exit, stdout, stderr } = await fleetctlIn(world, ['engine'])
     expect([exit, stdout, stderr]).toEqual([1, '', expect.stringContaining('No machine places units now')])
   })
 })

@@ -1,12 +1,12 @@
 /**
- * The recorded dialogues of the original with a three-machine cluster, against a fake one of original daemons. Traps:
+ * The recorded dialogues of the original with a three-machine cluster, against a test cluster that answers as original daemons do. Traps:
  * docs/rules/fleet.md §12.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, describe, expect, it } from 'vitest'
 import { version } from '../src/version.ts'
 import { isObject, type Step, stepsOf } from './dialogue.ts'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
+import { advance, createWorld, fleetctlIn, machines, type World } from './world.ts'
 
 type Deviation = Partial<Step> & { readonly because: string }
 
@@ -34,7 +34,10 @@ const deviations: Readonly<Record<string, Deviation>> = {
   ...saidOnce('restart 6', 'Unit a.service launched on {{m2.short}}.../{{m2.ip}}\n'),
   ...saidOnce('restart 8', 'Unit a.service launched on {{m2.short}}.../{{m2.ip}}\n'),
   ...noSuccess('start-global 4', 'nobody has looked whether it stopped'),
-  ...noSuccess('start-global 6', 'nobody has looked whether they were unloaded'),
+  'start-global 6': {
+    because: 'no machine has the units any more at the first poll, and the units that were unloaded are named',
+    stderr: 'Successfully unloaded units [g.service g2.service].\n',
+  },
   ...noSuccess('stop 3', 'nothing was stopped', 'a.service does not run\n'),
   ...noSuccess('stop 7', 'nobody has looked whether it stopped'),
   ...noSuccess('unload 3', 'nothing was unloaded', 'a.service is on no machine\n'),
@@ -133,7 +136,7 @@ const deviations: Readonly<Record<string, Deviation>> = {
     exit: 0,
   },
   'start-failing-units 6': {
-    because: 'the fake machine is quicker than the two seconds of --block-attempts=1',
+    because: 'the test machine is quicker than the two seconds of --block-attempts=1',
     stdout: 'Unit nocmd2.service inactive\nUnit nocmd2.service launched on {{m3.short}}.../{{m3.ip}}\n',
     stderr:
       'Error waiting for units: Failed to find an active unit nocmd2.service within 2s, err: Failed to fetch states within 2s\n' +
@@ -151,7 +154,7 @@ const deviations: Readonly<Record<string, Deviation>> = {
     stderr: 'Unable to stop unit b.service in state inactive\nSuccessfully stopped units [a.service].\n',
   },
   'unload 6': {
-    because: 'the planner of the fake cluster has taken the unit off its machine by then',
+    because: 'the engine has taken the unit off its machine by then',
     stdout: 'UNIT\t\tHASH\tDSTATE\t\tSTATE\t\tTARGET\na.service\t8b42b72\tinactive\tinactive\t-\n',
   },
   'unload 11': {
@@ -236,28 +239,32 @@ for (const file of readdirSync(folder).sort()) {
 }
 
 async function replay(id: string, steps: readonly Step[]): Promise<void> {
-  const world = createWorld()
-  world.cluster.isOriginal = true
+  const world = await createWorld()
+  world.api.isOriginal = true
   for (const [index, recorded] of steps.entries()) {
     const step = { ...recorded, ...deviations[`${id} ${index}`] }
     unusedDeviations.delete(`${id} ${index}`)
     for (const [path, text] of Object.entries(step.files ?? {})) {
       if (text === null) world.files.delete(path)
       else world.files.set(path, text)
+      // The fake systemd runs no programs, so it is told which units fail.
+      if (/^ExecStart=\/(bin\/false|no\/such)/m.test(text ?? '')) {
+        for (const { systemd } of world.cluster.machines) systemd.failNextStart(path)
+      }
     }
     for (const path of step.remove ?? []) world.files.delete(path)
     for (const [path, target] of Object.entries(step.links ?? {})) world.files.set(path, world.files.get(target) ?? '')
-    if (step.patch !== undefined) patchMachines(world, step.patch)
+    if (step.patch !== undefined) await patchMachines(world, step.patch)
     if (step.argv === undefined) continue
-    if (step.settles) world.cluster.tick()
+    if (step.settles) await advance(world)
     const outcome = await fleetctlIn(world, step.argv.slice(1), step.exit === null ? { interruptAfterMs: 8000 } : {})
     const where = `${id} ${index}: ${step.argv.join(' ')}`
     const order = step.unordered ? sortLines : (text: string) => text
     if (step.stdout !== undefined) {
-      expect(order(templated(world, outcome.stdout)), `${where}: stdout`).toBe(order(step.stdout))
+      expect(order(templated(outcome.stdout)), `${where}: stdout`).toBe(order(step.stdout))
     }
     if (step.exit === null) continue
-    expect(templated(world, outcome.stderr), `${where}: stderr`).toBe(step.stderr ?? '')
+    expect(templated(outcome.stderr), `${where}: stderr`).toBe(step.stderr ?? '')
     expect(outcome.exit, `${where}: exit`).toBe(step.exit)
   }
 }
@@ -270,29 +277,30 @@ const sortLines = (text: string): string =>
     .sort()
     .join('\n')
 
-function templated({ cluster }: World, text: string): string {
+function templated(text: string): string {
   let result = text
     .replace(`version ${version}\n`, 'version {{version}}\n')
     .replaceAll(/^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d (WARN|INFO) \S+:/gm, '{{logtime}} $1 {{src}}:')
-  for (const [index, { id, ip }] of cluster.machines.entries()) {
+  for (const [index, { id, publicIp }] of machines.entries()) {
     result = result
       .replaceAll(id, `{{m${index + 1}}}`)
       .replaceAll(`${id.slice(0, 8)}...`, `{{m${index + 1}.short}}...`)
-      .replaceAll(ip, `{{m${index + 1}.ip}}`)
+      .replaceAll(publicIp, `{{m${index + 1}.ip}}`)
   }
   return result
 }
 
-function patchMachines({ cluster }: World, body: string): void {
+async function patchMachines({ cluster }: World, body: string): Promise<void> {
   const operations: unknown = JSON.parse(body)
   if (!Array.isArray(operations)) throw new Error('a patch is a list')
   for (const operation of operations) {
     if (!isObject(operation)) throw new Error('an operation is an object')
     const [, machine = '', , key = ''] = String(operation['path']).split('/')
-    const target = cluster.machines[Number(/m(\d)/.exec(machine)?.[1] ?? 0) - 1]
-    if (target === undefined) throw new Error(`${machine} is a machine`)
+    const machineId = cluster.machine(Number(/m(\d)/.exec(machine)?.[1] ?? 0) - 1).id
     const value = isObject(operation['value']) ? String(operation['value']['value']) : undefined
-    if (operation['op'] === 'remove' || value === undefined) delete target.metadata[key]
-    else target.metadata[key] = value
+    const isRemoval = operation['op'] === 'remove' || value === undefined
+    await cluster.client.changeMetadata([
+      isRemoval ? { kind: 'remove', machineId, key } : { kind: 'set', machineId, key, value },
+    ])
   }
 }

@@ -15,7 +15,7 @@ import { join } from 'node:path'
 import { lintExamples } from '@cluster/testing/support/lint-examples'
 import { encodeText, lintCatalogue } from '@cluster/unit-file'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn } from './run-fleetctl.ts'
+import { createWorld, fleetctlIn, readOnlyEmptyWorld, unitsIn } from './world.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -32,7 +32,7 @@ function put(name: string, text: string | Uint8Array, mode = 0o644): string {
 }
 
 const lint = async (...args: readonly string[]) => {
-  const { exit, stdout, stderr } = await fleetctlIn(createWorld(), ['lint', ...args])
+  const { exit, stdout, stderr } = await fleetctlIn(await readOnlyEmptyWorld(), ['lint', ...args])
   return { exit, stdout: stdout.replaceAll(`${folder}/`, ''), stderr: stderr.replaceAll(`${folder}/`, '') }
 }
 
@@ -151,11 +151,11 @@ describe('lint and submit give one answer', () => {
   )
 
   it('what submit refuses is an error of lint, with its line', async () => {
-    const world = createWorld()
+    const world = await createWorld()
     const refused: string[] = []
     const passed: string[] = []
     for (const { id, path, text } of texts) {
-      world.cluster.units.clear()
+      for (const unit of await unitsIn(world)) await world.cluster.client.deleteUnit(unit)
       world.files.set(path, text)
       if ((await fleetctlIn(world, ['submit', path])).exit === 0) continue
       refused.push(id)
@@ -226,19 +226,21 @@ describe('lint --fix', () => {
 
 describe('lint of stdin', () => {
   it('judges the text under the name that is given', async () => {
-    const { exit, stdout } = await fleetctlIn(createWorld(), ['lint', '--name', 'x.timer', '-'], { stdin: '[Timer]\n' })
+    const { exit, stdout } = await fleetctlIn(await readOnlyEmptyWorld(), ['lint', '--name', 'x.timer', '-'], {
+      stdin: '[Timer]\n',
+    })
     expect(exit).toBe(1)
     expect(stdout).toContain('x.timer:1:1: error UF101')
   })
 
   it('gives the repaired text to stdout, and the rest to stderr', async () => {
-    const outcome = await fleetctlIn(createWorld(), ['lint', '--fix', '-'], { stdin: bad })
+    const outcome = await fleetctlIn(await readOnlyEmptyWorld(), ['lint', '--fix', '-'], { stdin: bad })
     expect(outcome.stdout).toBe(bad.replace('on-fail', 'on-failure'))
     expect(outcome.stderr).toContain('stdin.service:4: fixed UF025')
   })
 
   it('gives a text with nothing to repair as it is', async () => {
-    expect((await fleetctlIn(createWorld(), ['lint', '--fix', '-'], { stdin: good })).stdout).toBe(good)
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['lint', '--fix', '-'], { stdin: good })).stdout).toBe(good)
   })
 })
 

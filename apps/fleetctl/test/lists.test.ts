@@ -1,7 +1,7 @@
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
-import { first, runningWorld, service } from './running-world.ts'
+import { readOnlyRunningWorld, runningWorld, service } from './running-world.ts'
+import { advance, createWorld, first, fleetctlIn, readOnlyWorld, type World, worldWith } from './world.ts'
 
 const list = async (world: World, ...argv: string[]) => {
   const { exit, stdout, stderr } = await fleetctlIn(world, [argv[0] ?? '', '--no-legend', '--fields', ...argv.slice(1)])
@@ -9,25 +9,24 @@ const list = async (world: World, ...argv: string[]) => {
 }
 
 /** a and db.service run on m1, b on m2, c on m3; broken fails on m2, waiting is nowhere, everywhere is global. */
-async function world(): Promise<World> {
+async function mixedWorld(): Promise<World> {
   const running = await runningWorld()
-  running.files.set('broken.service', '[Service]\nExecStart=/bin/false\n[X-Fleet]\nMachineOf=b.service\n')
+  running.files.set('broken.service', '[Service]\nExecStart=/nonexistent/program\n[X-Fleet]\nMachineOf=b.service\n')
   running.files.set('waiting.service', service('[X-Fleet]', 'MachineMetadata=disk=none'))
   running.files.set('everywhere.service', service('[X-Fleet]', 'Global=true'))
   for (const name of ['broken', 'waiting', 'everywhere']) await fleetctlIn(running, ['start', '--no-block', name])
-  for (let step = 0; step < 3; step += 1) running.cluster.tick()
+  await advance(running)
   return running
 }
 
+const readOnlyMixedWorld = readOnlyWorld(mixedWorld)
+
 describe('--watch', () => {
   it('shows a list again each time that it has changed', async () => {
-    const running = await world()
-    let asked = 0
-    running.cluster.failWith = (request) => {
-      asked += request === 'LIST units' ? 1 : 0
-      if (asked === 3) running.cluster.units.delete('waiting.service')
-      return undefined
-    }
+    const running = await mixedWorld()
+    const destroyAtMs = running.cluster.clock.nowMs() + 2000
+    running.meanwhile = () =>
+      running.cluster.clock.nowMs() >= destroyAtMs && running.cluster.client.deleteUnit('waiting.service')
     const { exit, stdout } = await fleetctlIn(
       running,
       ['list-unit-files', '--watch', '--no-legend', '--fields=unit', 'waiting', 'a'],
@@ -40,7 +39,7 @@ describe('--watch', () => {
   })
 
   it.each(['--state', '--fields'])('ends at once for a mistake in %s', async (flag) => {
-    const { exit, stderr } = await fleetctlIn(await world(), ['list-units', '--watch', flag, 'nosuch'])
+    const { exit, stderr } = await fleetctlIn(await readOnlyMixedWorld(), ['list-units', '--watch', flag, 'nosuch'])
     expect([exit, stderr]).toEqual([2, expect.stringContaining('nosuch')])
   })
 })
@@ -73,7 +72,11 @@ describe('list-units shows what is asked for', () => {
     ],
     [['nothing-*'], []],
   ])('%j', async (argv, lines) =>
-    expect(await list(await world(), 'list-units', 'unit', ...argv)).toEqual({ exit: 0, stderr: '', lines }),
+    expect(await list(await readOnlyMixedWorld(), 'list-units', 'unit', ...argv)).toEqual({
+      exit: 0,
+      stderr: '',
+      lines,
+    }),
   )
 
   it.each([
@@ -92,15 +95,13 @@ describe('list-units shows what is asked for', () => {
       'Error: --state is "faild": no unit is ever in it\nDid you mean failed? See "fleetctl list-units --help"\n',
     ],
   ])('and says of %j what is wrong', async (argv, exit, stderr) =>
-    expect(await list(await world(), 'list-units', 'unit', ...argv)).toMatchObject({ exit, stderr }),
+    expect(await list(await readOnlyMixedWorld(), 'list-units', 'unit', ...argv)).toMatchObject({ exit, stderr }),
   )
 })
 
 describe('list-units tells why a unit is in trouble', () => {
   const troubled = async (): Promise<World> => {
-    const running = await runningWorld()
-    const { client } = running.cluster
-    const { listStates } = client
+    const running = await readOnlyRunningWorld()
     const reason = {
       kind: 'exit',
       text: 'it ended with code 7',
@@ -108,10 +109,10 @@ describe('list-units tells why a unit is in trouble', () => {
       hint: 'read its log',
     }
     const isTroubled = ({ name }: FleetUnitState): boolean => name === 'a.service'
-    Object.assign(client, {
-      listStates: async (...asked: Parameters<typeof listStates>) =>
-        (await listStates(...asked)).map((state) => (isTroubled(state) ? { ...state, report: { reason } } : state)),
-    })
+    running.api.overrides.listStates = async (query) =>
+      (await running.cluster.client.listStates(query)).map((state) =>
+        isTroubled(state) ? { ...state, report: { reason } } : state,
+      )
     return running
   }
 
@@ -128,11 +129,11 @@ describe('list-units tells why a unit is in trouble', () => {
   })
 
   it('once for all machines of a global unit', async () => {
-    const world = createWorld()
+    const world = await createWorld()
     world.files.set('g.service', '[Service]\nExecStart=/bin/dies\n[X-Fleet]\nGlobal=true\n')
     await fleetctlIn(world, ['start', 'g'])
     expect((await fleetctlIn(world, ['list-units', 'g'])).stderr).toBe(
-      '\ng.service on 1a000000.../10.77.0.11 and 2 more machines: /bin/dies ended with exit code 7\n' +
+      '\ng.service on 1a000000.../10.77.0.11 and 2 more machines: /bin/dies exited with status 7\n' +
         '  line 2: ExecStart=/bin/dies\n',
     )
   })
@@ -144,6 +145,12 @@ describe('list-units tells why a unit is in trouble', () => {
     expect(JSON.parse(stdout)).toMatchObject([{ unit: 'a.service', reason: { kind: 'exit' } }])
     expect(stderr).toBe('')
   })
+})
+
+const withGlobalUnloaded = readOnlyWorld(async () => {
+  const running = await mixedWorld()
+  await fleetctlIn(running, ['unload', 'everywhere'])
+  return running
 })
 
 it.each([
@@ -160,13 +167,12 @@ it.each([
     ['db.service', 'waiting.service'],
   ],
 ])('list-unit-files %j', async (argv, lines) => {
-  const running = await world()
-  await fleetctlIn(running, ['unload', 'everywhere'])
+  const running = await withGlobalUnloaded()
   expect(await list(running, 'list-unit-files', 'unit', ...argv)).toMatchObject({ exit: 0, lines })
 })
 
 it('list-unit-files names a unit that is not there', async () =>
-  expect(await list(await world(), 'list-unit-files', 'unit', 'wating')).toEqual({
+  expect(await list(await readOnlyMixedWorld(), 'list-unit-files', 'unit', 'wating')).toEqual({
     exit: 1,
     stderr: 'wating.service is not in the cluster; did you mean waiting.service?\n',
     lines: [],
@@ -187,18 +193,22 @@ describe('list-machines shows what is asked for', () => {
     ],
     [['--metadata', 'disk=ssd', '--metadata=az=us-west-1b'], ['10.77.0.12']],
   ])('%j', async (argv, lines) =>
-    expect(await list(await runningWorld(), 'list-machines', 'ip', ...argv)).toEqual({ exit: 0, stderr: '', lines }),
+    expect(await list(await readOnlyRunningWorld(), 'list-machines', 'ip', ...argv)).toEqual({
+      exit: 0,
+      stderr: '',
+      lines,
+    }),
   )
 
   it('and names a machine that is not there', async () =>
-    expect(await list(await runningWorld(), 'list-machines', 'ip', 'm1', 'xx')).toMatchObject({
+    expect(await list(await readOnlyRunningWorld(), 'list-machines', 'ip', 'm1', 'xx')).toMatchObject({
       exit: 1,
       lines: ['10.77.0.11'],
       stderr: expect.stringContaining('there is no machine xx'),
     }))
 
   it('with host names on a terminal, and the original three columns otherwise', async () => {
-    const running = await runningWorld()
+    const running = await readOnlyRunningWorld()
     const heading = async (isTerminal: boolean) =>
       (await fleetctlIn(running, ['list-machines'], { isTerminal })).stdout.split('\n')[0]?.split(/\t+/)
     expect(await heading(true)).toEqual(['MACHINE', 'IP', 'HOST', 'METADATA'])
@@ -209,7 +219,8 @@ describe('list-machines shows what is asked for', () => {
 it.each([first, '1a', '1a000000', '1a000000...', '1a000000.../10.77.0.11', '10.77.0.11', 'm1', 'M1.example.org'])(
   'a machine is known as %s, and shown in one way',
   async (name) => {
-    const running = await runningWorld()
+    const running = await worldWith({ 'a.service': service() })
+    await fleetctlIn(running, ['load', 'a'])
     const shown = '1a000000.../10.77.0.11'
     expect((await fleetctlIn(running, ['cordon', name])).stdout).toBe(`Machine ${shown} cordoned\n`)
     expect((await fleetctlIn(running, ['why', 'a', '--machine', name])).stdout).toContain(shown)
@@ -221,8 +232,8 @@ it.each([first, '1a', '1a000000', '1a000000...', '1a000000.../10.77.0.11', '10.7
 it.each([['why', 'a'], ['what-if', 'lose', 'm1'], ['drain', '--yes', 'm1'], ['list-units'], ['brake']])(
   '%s %s names no machine by its 32 digits',
   async (...argv) => {
-    const running = await runningWorld()
-    running.cluster.brake = {
+    const running = await (argv[0] === 'drain' ? runningWorld() : readOnlyRunningWorld())
+    running.api.overrides.brake = async () => ({
       kind: 'held',
       lostMachines: [first],
       wouldMove: 3,
@@ -232,7 +243,7 @@ it.each([['why', 'a'], ['what-if', 'lose', 'm1'], ['drain', '--yes', 'm1'], ['li
       sinceMs: 0,
       text: `3 units stay on ${first}`,
       released: [],
-    }
+    })
     const { stdout, stderr } = await fleetctlIn(running, argv)
     expect(stdout + stderr).toContain('1a000000...')
     expect(stdout + stderr).not.toMatch(/[\da-f]{32}/)

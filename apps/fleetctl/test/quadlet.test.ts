@@ -1,6 +1,6 @@
 /** podman's Quadlet files as arguments of fleetctl: alone and as folders. */
 import { expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
+import { fleetctlIn, unitsIn, type World, worldWith } from './world.ts'
 
 const shop = {
   'shop/web.container':
@@ -12,36 +12,30 @@ const shop = {
   'shop/README.md': 'no unit\n',
 }
 
-function worldWith(files: Readonly<Record<string, string>>): World {
-  const world = createWorld()
-  for (const [path, text] of Object.entries(files)) world.files.set(path, text)
-  return world
-}
-
-const unitsIn = ({ cluster }: World): readonly string[] => [...cluster.units.keys()].sort()
-
 it('containers: a folder is started on one machine, changed, stopped and destroyed by its name', async () => {
-  const world = worldWith(shop)
+  const world = await worldWith(shop)
   expect(await fleetctlIn(world, ['start', 'shop/'])).toMatchObject({ exit: 0, stderr: '' })
   const units = ['data-volume.service', 'shop-files.service', 'web.service']
-  expect(unitsIn(world)).toEqual(units)
-  expect(new Set([...world.cluster.units.values()].map(({ machineId }) => machineId)).size).toBe(1)
-  const { options = [] } = world.cluster.units.get('shop-files.service') ?? {}
+  expect(await unitsIn(world)).toEqual(units)
+  expect(new Set((await world.cluster.client.listUnits()).map(({ machineId }) => machineId)).size).toBe(1)
+  const { options = [] } = (await world.cluster.client.getUnit('shop-files.service')) ?? {}
   expect(atob(options.find(({ name }) => name === 'StandardInputData')?.value ?? '')).toContain('A=1\n')
   world.files.set('shop/web.env', 'A=2\n')
   expect(await fleetctlIn(world, ['start', '--replace', 'shop/'])).toMatchObject({ exit: 0 })
   expect(await fleetctlIn(world, ['stop', 'shop/'])).toMatchObject({ exit: 0 })
-  expect([...world.cluster.units.values()].map(({ targetState }) => targetState)).toEqual(units.map(() => 'loaded'))
+  expect((await world.cluster.client.listUnits()).map(({ targetState }) => targetState)).toEqual(
+    units.map(() => 'loaded'),
+  )
   expect(await fleetctlIn(world, ['destroy', 'shop/'])).toMatchObject({ exit: 0, stderr: '' })
-  expect(unitsIn(world)).toEqual([])
+  expect(await unitsIn(world)).toEqual([])
 })
 
 it('containers: a file alone, an instance of a template, and what is beside it', async () => {
-  const world = worldWith(shop)
+  const world = await worldWith(shop)
   expect(await fleetctlIn(world, ['start', 'shop/web.container', 'shop/worker@1.container'])).toMatchObject({ exit: 0 })
-  expect(unitsIn(world)).toEqual(['data-volume.service', 'web-files.service', 'web.service', 'worker@1.service'])
+  expect(await unitsIn(world)).toEqual(['data-volume.service', 'web-files.service', 'web.service', 'worker@1.service'])
   expect(await fleetctlIn(world, ['destroy', 'shop/web.container'])).toMatchObject({ exit: 0 })
-  expect(unitsIn(world)).toEqual(['data-volume.service', 'worker@1.service'])
+  expect(await unitsIn(world)).toEqual(['data-volume.service', 'worker@1.service'])
 })
 
 it.each([
@@ -60,7 +54,7 @@ it.each([
   ['./', { './data.volume': '[Volume]\n' }, './:1: error: the folder has no name here\n'],
   ['nowhere.container', {}, 'nowhere.container:1: error: there is no such file\n'],
 ])('containers: with a mistake in %s nothing is sent, and its line is told', async (arg, changes, said) => {
-  const world = worldWith(shop)
+  const world = await worldWith(shop)
   for (const [path, text] of Object.entries(changes)) {
     if (text === undefined) world.files.delete(path)
     else world.files.set(path, text)
@@ -68,44 +62,44 @@ it.each([
   const { exit, stderr } = await fleetctlIn(world, ['start', arg])
   expect(exit).toBe(1)
   expect(stderr).toContain(said)
-  expect(world.cluster.requests.filter((request) => request.startsWith('PUT'))).toEqual([])
+  expect(world.api.requests.filter((request) => request.startsWith('PUT'))).toEqual([])
 })
 
 it('containers: a folder without its trailing slash gets a hint', async () => {
-  const { exit, stderr } = await fleetctlIn(worldWith(shop), ['start', 'shop'])
+  const { exit, stderr } = await fleetctlIn(await worldWith(shop), ['start', 'shop'])
   expect([exit, stderr.split('\n')[1]]).toEqual([1, 'shop is a folder; for all of it: fleetctl start shop/'])
 })
 
 const image = '[Container]\nImage=docker.io/library/nginx\n'
-const peerOf = ({ cluster }: World, unit: string): string | undefined =>
-  cluster.units.get(unit)?.options.find(({ name }) => name === 'MachineOf')?.value
+const peerOf = async ({ cluster }: World, unit: string): Promise<string | undefined> =>
+  (await cluster.client.getUnit(unit))?.options.find(({ name }) => name === 'MachineOf')?.value
 
 it.each(['start', 'start --replace', 'destroy'])(
   'containers: %s does not touch a unit of another folder',
   async (words) => {
-    const world = worldWith({ ...shop, 'blog/web.container': image })
+    const world = await worldWith({ ...shop, 'blog/web.container': image })
     await fleetctlIn(world, ['start', 'shop/'])
     const { exit, stderr } = await fleetctlIn(world, [...words.split(' '), 'blog/'])
     expect([exit, stderr.split('\n')[0]]).toEqual([
       1,
       'blog/web.container:1: error: the name web.service is taken by the folder shop/',
     ])
-    expect(unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service', 'web.service'])
+    expect(await unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service', 'web.service'])
   },
 )
 
 it('containers: one file of a folder that runs is replaced and destroyed, and the others stay', async () => {
-  const world = worldWith(shop)
+  const world = await worldWith(shop)
   await fleetctlIn(world, ['start', 'shop/'])
   world.files.set('shop/web.container', `${shop['shop/web.container']}ReadOnly=yes\n`)
   expect(await fleetctlIn(world, ['start', '--replace', 'shop/web.container'])).toMatchObject({ exit: 0 })
-  expect(peerOf(world, 'web.service')).toBe('shop-files.service')
+  expect(await peerOf(world, 'web.service')).toBe('shop-files.service')
   expect(await fleetctlIn(world, ['destroy', 'shop/web.container'])).toMatchObject({ exit: 0 })
-  expect(unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service'])
+  expect(await unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service'])
 })
 
 it('containers: changes without effect are told, and a folder is destroyed whatever became of its files', async () => {
-  const world = worldWith(shop)
+  const world = await worldWith(shop)
   await fleetctlIn(world, ['start', 'shop/'])
   world.files.delete('shop/web.container')
   world.files.set('shop/data.volume', '[Volume]\nLabel=a=b\n')
@@ -114,11 +108,11 @@ it('containers: changes without effect are told, and a folder is destroyed whate
   expect(stderr).toContain('"podman volume rm systemd-data"')
   world.files.set('shop/data.volume', 'spoilt')
   expect(await fleetctlIn(world, ['destroy', 'shop/'])).toMatchObject({ exit: 0 })
-  expect(unitsIn(world)).toEqual([])
+  expect(await unitsIn(world)).toEqual([])
 })
 
 it('containers: files that are started one by one share their network', async () => {
-  const world = worldWith({
+  const world = await worldWith({
     'a.container': `${image}Volume=a.volume:/a\nNetwork=n.network\n`,
     'b.container': `${image}Volume=b.volume:/b\nNetwork=n.network\n`,
     'a.volume': '[Volume]\n',
@@ -129,11 +123,17 @@ it('containers: files that are started one by one share their network', async ()
     const { exit, stderr } = await fleetctlIn(world, ['start', file])
     expect([exit, /differs/.test(stderr)]).toEqual([0, false])
   }
-  expect(unitsIn(world).filter((unit) => peerOf(world, unit) === undefined)).toEqual(['a-volume.service'])
+  const units = await world.cluster.client.listUnits()
+  expect(units.filter(({ options }) => !options.some(({ name }) => name === 'MachineOf'))).toMatchObject([
+    { name: 'a-volume.service' },
+  ])
 })
 
 it('containers: each instance has its own files, and so its own machine', async () => {
-  const world = worldWith({ 'web@.container': `${image}EnvironmentFile=web.env\n`, 'web.env': 'A=1\n' })
+  const world = await worldWith({ 'web@.container': `${image}EnvironmentFile=web.env\n`, 'web.env': 'A=1\n' })
   expect(await fleetctlIn(world, ['start', 'web@1.container'])).toMatchObject({ exit: 0 })
-  expect([peerOf(world, 'web@1.service'), peerOf(world, 'web-files@1.service')]).toEqual([undefined, 'web@%i.service'])
+  expect([await peerOf(world, 'web@1.service'), await peerOf(world, 'web-files@1.service')]).toEqual([
+    undefined,
+    'web@%i.service',
+  ])
 })

@@ -1,16 +1,14 @@
-/** Runs fleetctl in one process against the fake cluster, with virtual time and files in memory. */
+/** Runs fleetctl in one process against any cluster, with virtual time and files in memory. */
 
 import { memoryIo, runCommandLine } from '@cluster/cli'
-import { parseEndpoint } from '@cluster/fleet-api'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { Context } from '../src/context.ts'
 import { selectDropIns } from '../src/files/drop-in-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
-import { createFakeCluster, type FakeCluster } from './fake-cluster.ts'
 
-export type World = {
-  readonly cluster: FakeCluster
+/** The computer that fleetctl runs on. */
+export type Computer = {
   /** Texts by path; other kinds of files as what reading them gives. */
   readonly files: Map<string, string | FileReadResult>
   /** Programs that were run, and how they answer. */
@@ -26,8 +24,7 @@ export type World = {
   readonly processDescriptions: Map<string, string>
 }
 
-export const createWorld = (): World => ({
-  cluster: createFakeCluster(),
+export const createComputer = (): Computer => ({
   files: new Map(),
   programs: [],
   runProgram: () => 0,
@@ -46,6 +43,7 @@ export type Outcome = {
 }
 
 export type FleetctlOptions = {
+  /** Virtual time after which the user presses Ctrl-C. */
   readonly interruptAfterMs?: number
   readonly env?: Readonly<Record<string, string>>
   readonly isTerminal?: boolean
@@ -55,25 +53,10 @@ export type FleetctlOptions = {
 }
 
 /** What is around fleetctl, with any cluster that a client can talk to. */
-export type AnyWorld = Omit<World, 'cluster'> & { readonly openFleet: Context['openFleet'] }
+export type AnyWorld = Computer & { readonly openFleet: Context['openFleet'] }
 
-/** @param interruptAfterMs virtual time after which the person presses Ctrl-C */
-export async function fleetctlIn(
-  world: World,
-  argv: readonly string[],
-  options: FleetctlOptions = {},
-): Promise<Outcome> {
-  const openFleet: Context['openFleet'] = async ({ settings }) => {
-    parseEndpoint(settings.endpoint)
-    return world.cluster.client
-  }
-  const passTime = async (): Promise<void> => {
-    // Work that takes no time finishes before time passes, however many promises it awaits.
-    await new Promise(setImmediate)
-    world.cluster.tick()
-  }
-  return await fleetctlWith({ ...world, openFleet }, argv, { passTime, ...options })
-}
+/** A long sleep passes in steps of this length, so that an event of the cluster or Ctrl-C can end it. */
+const sleepStepMs = 250
 
 export async function fleetctlWith(
   world: AnyWorld,
@@ -122,10 +105,15 @@ export async function fleetctlWith(
         nowMs += lookMs
         return nowMs
       },
-      sleep: async (ms) => {
-        nowMs += ms
-        await options.passTime(ms)
-        if (nowMs >= interruptAfterMs) interruption.abort()
+      sleep: async (ms, signal) => {
+        let leftMs = ms
+        do {
+          const stepMs = Math.min(leftMs, sleepStepMs)
+          leftMs -= stepMs
+          nowMs += stepMs
+          await options.passTime(stepMs)
+          if (nowMs >= interruptAfterMs) interruption.abort()
+        } while (leftMs > 0 && signal?.aborted !== true)
       },
     },
     host: {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { parseTunnel } from '../src/machines/ssh.ts'
-import { fleetctlIn } from './run-fleetctl.ts'
-import { runningWorld, service } from './running-world.ts'
+import { readOnlyRunningWorld, runningWorld, service } from './running-world.ts'
+import { fleetctlIn, readOnlyWorld } from './world.ts'
 
 const asks = [
   ...['ssh', '-T', '-o', 'ConnectTimeout=10', '-o', 'StrictHostKeyChecking=ask', '-o', 'HashKnownHosts=no'],
@@ -37,13 +37,13 @@ it.each([
   ],
   [['--unit=b'], []],
 ])('ssh %j runs the command on the machine, by the ssh of this computer', async (words, command) => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   await fleetctlIn(world, ['ssh', ...words])
   expect(world.programs).toEqual([[...asks, '-l', 'core', '--', '10.77.0.12', ...command]])
 })
 
 it("ssh exits with the command's code, and with 255 when the connection fails", async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   world.runProgram = () => 7
   expect((await fleetctlIn(world, ['ssh', 'm2', 'exit', '7'])).exit).toBe(7)
   // The code of a shell is that of its last command.
@@ -58,7 +58,7 @@ it("ssh exits with the command's code, and with 255 when the connection fails", 
 })
 
 it('takes the flags of the original, and goes through the machine that --tunnel names', async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   const flags = ['--ssh-username=root', '--strict-host-key-checking=false', '--tunnel=far.example.org:2022']
   await fleetctlIn(world, [...flags, 'ssh', '-A', '--ssh-port=2222', 'm2', 'true'])
   const unchecked = 'StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR'
@@ -67,6 +67,17 @@ it('takes the flags of the original, and goes through the machine that --tunnel 
       `-o ProxyCommand=ssh -W '[%h]:%p' -o ConnectTimeout=10 -o ${unchecked} -p 2022 -l root -- far.example.org ` +
       '-A -p 2222 -l root -- 10.77.0.12 true',
   ])
+})
+
+/** i is inactive, g is global, and 1a has the name of a machine. */
+const withOddUnits = readOnlyWorld(async () => {
+  const world = await runningWorld()
+  world.files.set('i.service', service())
+  world.files.set('1a.service', service())
+  world.files.set('g.service', service('[X-Fleet]', 'Global=true'))
+  await fleetctlIn(world, ['submit', 'i', 'g'])
+  await fleetctlIn(world, ['start', '1a'])
+  return world
 })
 
 it.each([
@@ -85,12 +96,7 @@ it.each([
       'Please use flag `-m` or `-u` to refine the search\n',
   ],
 ])('ssh %j is refused as the original does, and nothing runs', async (words, stderr) => {
-  const world = await runningWorld()
-  world.files.set('i.service', service())
-  world.files.set('1a.service', service())
-  world.files.set('g.service', service('[X-Fleet]', 'Global=true'))
-  await fleetctlIn(world, ['submit', 'i', 'g'])
-  await fleetctlIn(world, ['start', '1a'])
+  const world = await withOddUnits()
   expect(await fleetctlIn(world, ['ssh', ...words])).toMatchObject({ exit: 1, stdout: '', stderr })
   expect(world.programs).toEqual([])
 })
@@ -103,21 +109,24 @@ it.each([
 ])('--tunnel=%s is %s, port %i', (tunnel, address, port) => expect(parseTunnel(tunnel)).toEqual({ address, port }))
 
 it('logs in to the machine of --tunnel as the user that it names', async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   await fleetctlIn(world, ['--tunnel=ann@far:2022', 'ssh', 'm2', 'true'])
   expect(world.programs[0]?.join(' ')).toContain('-p 2022 -l ann -- far -l core -- 10.77.0.12')
 })
 
 it('suggests machines and units on a terminal', async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   const told = async (name: string) => (await fleetctlIn(world, ['ssh', name, 'x'], { isTerminal: true })).stderr
   expect(await told('m2.exmaple.org')).toContain('did you mean m2.example.org')
   expect(await told('db2')).toContain('up are 1a000000.../10.77.0.11, 2b000000.../10.77.0.12')
 })
 
 it.each(["x'$(reboot)'", 'root@10.77.0.11'])('does not give ssh the published address %s', async (ip) => {
-  const world = await runningWorld()
-  world.cluster.machines.push({ id: '4d'.repeat(16), ip, metadata: {} })
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.listMachines = async () => [
+    ...(await world.cluster.client.listMachines()),
+    { id: '4d'.repeat(16), primaryIp: ip, metadata: {} },
+  ]
   const { exit, stderr } = await fleetctlIn(world, ['ssh', '-m', '4d', 'true'])
   expect([exit, stderr, world.programs]).toEqual([1, expect.stringContaining('publishes no address'), []])
 })

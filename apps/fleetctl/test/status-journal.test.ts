@@ -1,19 +1,28 @@
+import type { FleetLogLine } from '@cluster/fleet-api'
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
-import { first } from './running-world.ts'
+import {
+  advance,
+  createWorld,
+  failoverMs,
+  first,
+  fleetctlIn,
+  loseMachine,
+  readOnlyWorld,
+  second,
+  type World,
+} from './world.ts'
 
 const text = '[Service]\nExecStart=/bin/sleep infinity\n'
 
 /** a is on the first machine, which is this one; b on the second; g everywhere; i nowhere. */
-async function cluster(): Promise<World> {
-  const world = createWorld()
+async function cluster(log?: readonly FleetLogLine[]): Promise<World> {
+  const world = await createWorld(log)
   for (const name of ['a', 'b', 'i']) world.files.set(`${name}.service`, text)
   world.files.set('g.service', `${text}[X-Fleet]\nGlobal=true\n`)
   await fleetctlIn(world, ['start', 'a'])
   await fleetctlIn(world, ['start', 'b'])
   await fleetctlIn(world, ['start', 'g'])
   await fleetctlIn(world, ['submit', 'i'])
-  world.cluster.tick()
   return world
 }
 
@@ -22,10 +31,12 @@ const log = [
   { timeMs: Date.UTC(2026, 0, 2, 3, 4, 6), message: 'hello', program: 'b', pid: 7 },
 ]
 
+const readOnlyCluster = readOnlyWorld(cluster)
+const readOnlyClusterWithLog = readOnlyWorld(() => cluster(log))
+
 describe('through fleetd, without ssh', () => {
   it('journal prints the log of a unit elsewhere, as journalctl would', async () => {
-    const world = await cluster()
-    world.cluster.log = log
+    const world = await readOnlyClusterWithLog()
     const { exit, stdout, stderr } = await fleetctlIn(world, ['journal', 'b'])
     expect([exit, stderr, world.programs]).toEqual([0, '', []])
     expect(stdout).toMatch(/^Jan 02 \d\d:04:05 m2\.example\.org b\[7\]: ready\nJan 02 .*: hello\n$/)
@@ -33,14 +44,12 @@ describe('through fleetd, without ssh', () => {
   })
 
   it('escapes control characters in a log', async () => {
-    const world = await cluster()
-    world.cluster.log = [{ timeMs: 0, message: '\u001b[2J\nnext' }]
+    const world = await cluster([{ timeMs: 0, message: '\u001b[2J\nnext' }])
     expect((await fleetctlIn(world, ['journal', '--output=cat', 'b'])).stdout).toBe('<U+001B>[2J\nnext\n')
   })
 
   it('journal says when there are more lines than fleetd gives', async () => {
-    const world = await cluster()
-    world.cluster.log = Array.from({ length: 1000 }, (_, timeMs) => ({ timeMs, message: 'x' }))
+    const world = await cluster(Array.from({ length: 1000 }, (_, timeMs) => ({ timeMs, message: 'x' })))
     expect((await fleetctlIn(world, ['journal', '--lines=1000', 'b'])).stderr).toBe('')
     expect((await fleetctlIn(world, ['journal', '--lines=1001', 'b'])).stderr).toBe(
       'fleetd gives the latest 1000 lines; --sudo reads more, by SSH\n',
@@ -48,18 +57,16 @@ describe('through fleetd, without ssh', () => {
   })
 
   it('journal --follow goes on with what is new', async () => {
-    const world = await cluster()
-    world.cluster.log = log
+    const world = await readOnlyClusterWithLog()
     const { stdout } = await fleetctlIn(world, ['journal', '-f', '--output=cat', 'b'], {
       interruptAfterMs: 5000,
     })
     expect(stdout.startsWith('ready\nhello\n')).toBe(true)
-    expect(world.cluster.requests.filter((request) => request.startsWith('LOG b.service')).length).toBeGreaterThan(1)
+    expect(world.api.requests.filter((request) => request.startsWith('LOG b.service')).length).toBeGreaterThan(1)
   })
 
   it('status shows what the machine reports, and exits as systemctl', async () => {
-    const world = await cluster()
-    world.cluster.log = log
+    const world = await cluster(log)
     const { exit, stdout } = await fleetctlIn(world, ['status', 'b'])
     expect([exit, world.programs]).toEqual([0, []])
     expect(stdout).toContain(
@@ -71,8 +78,7 @@ describe('through fleetd, without ssh', () => {
   })
 
   it.each([['--sudo'], ['--output=verbose']])('journal %s still goes by ssh', async (flag) => {
-    const world = await cluster()
-    world.cluster.log = log
+    const world = await readOnlyClusterWithLog()
     await fleetctlIn(world, ['journal', flag, 'b'])
     expect(world.programs[0]?.[0]).toBe('ssh')
   })
@@ -80,13 +86,13 @@ describe('through fleetd, without ssh', () => {
 
 describe('status', () => {
   it('asks systemctl here when the unit is here', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     expect((await fleetctlIn(world, ['status', 'a'])).exit).toBe(0)
     expect(world.programs).toEqual([['systemctl', 'status', '-l', 'a.service']])
   })
 
   it('uses ssh in batch mode for another machine', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     await fleetctlIn(world, ['--ssh-username', 'root', 'status', '--ssh-port=2222', 'b'])
     expect(world.programs).toEqual([
       [
@@ -99,13 +105,13 @@ describe('status', () => {
   })
 
   it('accepts any host key with --strict-host-key-checking=false', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     await fleetctlIn(world, ['--strict-host-key-checking=false', 'status', 'b'])
     expect(world.programs[0]).toContain('StrictHostKeyChecking=no')
   })
 
   it('says what to do when ssh does not get there', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     world.runProgram = () => 255
     const { exit, stderr } = await fleetctlIn(world, ['status', 'b'])
     expect(exit).toBe(255)
@@ -116,20 +122,21 @@ describe('status', () => {
     ['a', 'There is no systemctl on this computer.'],
     ['b', 'there is no ssh on this computer'],
   ])('of %s says when the program is missing', async (name, words) => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     world.runProgram = () => undefined
     expect((await fleetctlIn(world, ['status', name])).stderr).toContain(words)
   })
 
   it('says when the machine is not up', async () => {
-    const world = await cluster()
-    world.cluster.machines.splice(1, 1)
+    const world = await readOnlyCluster()
+    world.api.overrides.listMachines = async () =>
+      (await world.cluster.client.listMachines()).filter(({ id }) => id !== second)
     const { exit, stderr } = await fleetctlIn(world, ['status', 'b'])
     expect([exit, stderr]).toEqual([1, expect.stringContaining('is not among the machines that are up')])
   })
 
   it('tells of all units, a blank line between two, and ends with the first bad code', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     expect(await fleetctlIn(world, ['status', 'a', 'b'])).toMatchObject({ exit: 0, stdout: '\n' })
     world.programs.length = 0
     world.runProgram = ([program]) => (program === 'ssh' ? 4 : 3)
@@ -138,7 +145,7 @@ describe('status', () => {
   })
 
   it('asks for a global unit on every machine that has it', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     world.runProgram = ([program]) => (program === 'ssh' ? 0 : 3)
     const { exit, stdout } = await fleetctlIn(world, ['status', 'g'])
     expect([exit, world.programs.map(([program]) => program)]).toEqual([3, ['systemctl', 'ssh', 'ssh']])
@@ -152,7 +159,10 @@ describe('status', () => {
     world.files.set('bad.service', '[Unit]\nDescription=x\n')
     world.files.set('gpu.service', `${text}[X-Fleet]\nMachineMetadata=gpu=yes\n`)
     await fleetctlIn(world, ['start', 'bad'])
-    expect((await fleetctlIn(world, ['status', 'bad'])).stdout).toBe('fleetd: the unit has no ExecStart=\n  add one\n')
+    expect((await fleetctlIn(world, ['status', 'bad'])).stdout).toBe(
+      'fleetd: systemd refuses the unit file: Service has no ExecStart=, ExecStop=, or SuccessAction=\n' +
+        '  give [Service] an ExecStart= with the path of the program\n',
+    )
     await fleetctlIn(world, ['start', 'gpu'])
     expect(await fleetctlIn(world, ['status', 'gpu'])).toMatchObject({
       exit: 1,
@@ -177,13 +187,13 @@ describe('journal', () => {
     [['journal', '--follow', 'a'], 'journalctl --unit a.service --no-pager -n 10 --output short -f'],
     [['journal', '--f', '--sudo', 'a'], 'sudo journalctl --unit a.service --no-pager -n 10 --output short -f'],
   ])('%j runs %s', async (argv, program) => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     await fleetctlIn(world, argv)
     expect(world.programs.map((words) => words.join(' '))).toEqual([program])
   })
 
   it('of a global unit prints that of every machine, and says on stderr which is which', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     const { stdout, stderr } = await fleetctlIn(world, ['journal', 'g'])
     expect([world.programs.length, stdout]).toEqual([3, ''])
     expect(stderr).toContain('g.service on 2b000000.../10.77.0.12:\n')
@@ -199,7 +209,7 @@ describe('journal', () => {
     )
     await fleetctlIn(world, ['journal', '--machine', '1a000000.../10.77.0.11', 'a'])
     expect(world.programs.map(([program]) => program)).toEqual(['ssh', 'journalctl'])
-    world.cluster.machines.splice(0, 1)
+    await loseMachine(world, first)
     expect((await fleetctlIn(world, ['journal', 'a'])).stderr).toBe(
       'Older lines of a.service are on 1a000000..., which is not up\n',
     )
@@ -217,10 +227,10 @@ describe('journal', () => {
     it('goes on where the unit is after its machine was lost, and says so', async () => {
       const world = await cluster()
       world.runProgram = endless
-      const { machines } = world.cluster
-      const lose = () => machines.splice(0, 1)
-      world.cluster.failWith = () => (world.programs.length === 1 && machines.length === 3 ? void lose() : undefined)
-      const { exit, stderr } = await fleetctlIn(world, ['journal', '--follow', 'a'], { interruptAfterMs: 20_000 })
+      world.meanwhile = () => world.programs.length === 1 && world.cluster.powerOff(first)
+      const { exit, stderr } = await fleetctlIn(world, ['journal', '--follow', 'a'], {
+        interruptAfterMs: failoverMs + 15_000,
+      })
       expect(exit).toBe(130)
       expect(whereTo(world)).toEqual(['here', '10.77.0.13'])
       expect(world.programs[1]?.at(-1)).toMatch(/^journalctl --unit a\.service --no-pager -n all .* --since @\d+ -f$/)
@@ -230,17 +240,15 @@ describe('journal', () => {
     it('follows a unit that is moved', async () => {
       const world = await cluster()
       world.runProgram = endless
-      world.cluster.failWith = () => {
-        if (world.programs.length === 1) world.cluster.cordons.set(first, true)
-        return undefined
-      }
+      world.meanwhile = () =>
+        world.programs.length === 1 && world.cluster.client.cordon({ machineId: first, drain: true })
       const { stderr } = await fleetctlIn(world, ['journal', '--follow', 'a'], { interruptAfterMs: 20_000 })
       expect(whereTo(world)).toEqual(['here', '10.77.0.13'])
       expect(stderr).toBe('a.service runs on 3c000000.../10.77.0.13 from here on\n')
     })
 
     it('prints the lines of all machines of a global unit as they come', async () => {
-      const world = await cluster()
+      const world = await readOnlyCluster()
       world.runProgram = endless
       await fleetctlIn(world, ['journal', '--follow', 'g'], { interruptAfterMs: 5000 })
       expect(whereTo(world)).toEqual(['here', '10.77.0.12', '10.77.0.13'])
@@ -249,10 +257,7 @@ describe('journal', () => {
     it('ends when the unit is destroyed, and when journalctl does', async () => {
       const world = await cluster()
       world.runProgram = endless
-      world.cluster.failWith = () => {
-        if (world.programs.length === 1) world.cluster.units.delete('a.service')
-        return undefined
-      }
+      world.meanwhile = () => world.programs.length === 1 && world.cluster.client.deleteUnit('a.service')
       const { exit, stderr } = await fleetctlIn(world, ['journal', '--follow', 'a'])
       expect([exit, stderr]).toEqual([0, 'a.service: destroyed\n'])
       world.runProgram = () => 1
@@ -260,7 +265,7 @@ describe('journal', () => {
     })
 
     it('tries again when an SSH connection breaks off, not when there was none', async () => {
-      const world = await cluster()
+      const world = await readOnlyCluster()
       let breakOff = (_code: number): void => undefined
       world.runProgram = async (words, signal) => {
         if (world.programs.length > 1) return await endless(words, signal)
@@ -269,12 +274,8 @@ describe('journal', () => {
           signal.addEventListener('abort', () => reject(signal.reason))
         })
       }
-      let seen = 0
-      world.cluster.failWith = (request) => {
-        if (request === 'LIST machines') seen += 1
-        if (seen === 8) breakOff(255)
-        return undefined
-      }
+      const breakOffAtMs = world.cluster.clock.nowMs() + 7000
+      world.meanwhile = () => world.cluster.clock.nowMs() >= breakOffAtMs && breakOff(255)
       await fleetctlIn(world, ['journal', '--follow', 'b'], { interruptAfterMs: 20_000 })
       expect(world.programs).toHaveLength(2)
       world.runProgram = () => 255
@@ -284,7 +285,7 @@ describe('journal', () => {
   })
 
   it('quotes arguments for the remote shell', async () => {
-    const world = await cluster()
+    const world = await readOnlyCluster()
     await fleetctlIn(world, ['journal', "--output=a b'c", 'b'])
     expect(world.programs[0]?.at(-1)).toBe("journalctl --unit b.service --no-pager -n 10 --output 'a b'\\''c'")
   })
@@ -293,8 +294,8 @@ describe('journal', () => {
 describe('where fleetd runs units as processes', () => {
   const here = '1a000000000000000000000000000001'
 
-  async function processes(): Promise<World> {
-    const world = await cluster()
+  async function processes(createCluster = readOnlyCluster): Promise<World> {
+    const world = await createCluster()
     world.machineId = undefined
     world.processMachines.set(here, '/tmp/m1')
     const logged = (second: number, message: string) =>
@@ -381,8 +382,9 @@ describe('where fleetd runs units as processes', () => {
   })
 
   it('a machine at a loopback address is not asked by SSH', async () => {
-    const world = await processes()
-    world.cluster.machines.splice(0, 1, { id: here, metadata: {}, ip: '127.0.0.1' })
+    const world = await processes(cluster)
+    world.cluster.machine(here).fleet().reconfigure({ publicIp: '127.0.0.1' })
+    await advance(world, 5000)
     const { exit, stderr } = await fleetctlIn(world, ['journal', 'a'])
     expect([exit, world.programs]).toEqual([1, []])
     expect(stderr).toContain('--process-dir')
@@ -396,5 +398,5 @@ it.each([
   [['journal', 'nosuch'], 'Unit nosuch.service does not exist.\n'],
   [['journal', 'i'], 'Unit i.service does not appear to be running.\n'],
 ])('%j says %j', async (argv, stderr) => {
-  expect(await fleetctlIn(await cluster(), argv)).toMatchObject({ exit: 1, stderr, stdout: '' })
+  expect(await fleetctlIn(await readOnlyCluster(), argv)).toMatchObject({ exit: 1, stderr, stdout: '' })
 })

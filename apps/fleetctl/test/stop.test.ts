@@ -1,44 +1,35 @@
 /** What stop, unload, destroy and restart make of units, with machines of ours. */
 import { describe, expect, it } from 'vitest'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
-import { first, second, third } from './running-world.ts'
+import { advance, createWorld, first, fleetctlIn, loseMachine, second, third, type World } from './world.ts'
 
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/sleep 1\n${lines.join('\n')}\n`
 
 async function started(files: Readonly<Record<string, string>>): Promise<World> {
-  const world = createWorld()
+  const world = await createWorld()
   for (const [path, text] of Object.entries(files)) world.files.set(path, text)
   await fleetctlIn(world, ['start', ...Object.keys(files)])
-  world.cluster.requests.length = 0
+  world.api.requests.length = 0
   return world
 }
 
-const changes = ({ cluster }: World): readonly string[] =>
-  cluster.requests.filter((request) => /^(PUT|ORDER|DELETE)/.test(request))
+const changes = ({ api }: World): readonly string[] =>
+  api.requests.filter((request) => /^(PUT|ORDER|DELETE)/.test(request))
 
-const upState = { loadState: 'loaded', activeState: 'active', subState: 'running' }
-
-/** A socket, a timer or a person starts a unit that is only loaded. */
-function activate({ cluster }: World, unit: string): void {
-  const running = cluster.units.get(unit)?.running
-  for (const [machineId, each] of running ?? []) {
-    running?.set(machineId, { ...each, state: upState })
-  }
-}
-
-function loseFirst({ cluster }: World): void {
-  cluster.machines.splice(0, 1)
-  for (const { running } of cluster.units.values()) running.delete(first)
+const refusesStop = `[Unit]\nRefuseManualStop=yes\n${service()}`
+const echo = {
+  'echo.service': service(),
+  'echo.socket': '[Socket]\nListenStream=7\n[X-Fleet]\nMachineOf=echo.service\n',
 }
 
 describe('stop', () => {
   it('is no success while the unit runs, and tells why it does', async () => {
-    const world = await started({ 'a.service': service('RefuseManualStop=yes') })
+    const world = await started({ 'a.service': refusesStop })
     expect(await fleetctlIn(world, ['stop', 'a'])).toEqual({
       exit: 1,
       stdout: '',
       stderr:
-        'a.service was not stopped on 1a000000.../10.77.0.11: RefuseManualStop= is set\n  line 2: RefuseManualStop=yes\n',
+        'a.service was not stopped on 1a000000.../10.77.0.11: the unit forbids to stop it by itself\n' +
+        '  line 2: RefuseManualStop=yes\n  take out RefuseManualStop=, or stop the unit that it belongs to\n',
       elapsedMs: expect.any(Number),
     })
     const { exit, stderr } = await fleetctlIn(world, ['unload', 'a'])
@@ -47,20 +38,21 @@ describe('stop', () => {
 
   it('waits for a stop that takes long, with --block-attempts for so long', async () => {
     const world = await started({ 'a.service': service() })
-    world.cluster.stuck.add('a.service')
+    world.cluster.machine(first).systemd.slowStop('a.service')
     expect(await fleetctlIn(world, ['stop', '--block-attempts=2', 'a'])).toMatchObject({
       exit: 1,
       elapsedMs: 4000,
       stderr:
-        'a.service is still not stopped on 1a000000.../10.77.0.11 after 4 s; fleet keeps trying: systemd says active (running)\n',
+        'a.service is still not stopped on 1a000000.../10.77.0.11 after 4 s; fleet keeps trying: systemd says deactivating (stop-sigterm)\n',
     })
   })
 
   it('of what a socket has started stops it, and says that it can be started again', async () => {
-    const world = await started({ 'echo.service': service(), 'echo.socket': '[Socket]\nListenStream=7\n' })
+    const world = await started(echo)
     await fleetctlIn(world, ['stop', 'echo'])
-    activate(world, 'echo.service')
-    world.cluster.requests.length = 0
+    world.cluster.machine(first).systemd.activate('echo.service')
+    await advance(world)
+    world.api.requests.length = 0
     expect(await fleetctlIn(world, ['stop', 'echo'])).toMatchObject({
       exit: 0,
       stdout: 'Unit echo.service loaded on 1a000000.../10.77.0.11\n',
@@ -70,15 +62,13 @@ describe('stop', () => {
   })
 
   it('is no success when a socket has started the unit again at once', async () => {
-    const world = await started({ 'echo.service': service(), 'echo.socket': '[Socket]\nListenStream=7\n' })
-    const { tick } = world.cluster
-    const again = (): void => {
-      const running = world.cluster.units.get('echo.service')?.running
-      const unit = running?.get(first)
-      if (unit?.report.job?.kind !== 'stop') return
-      running?.set(first, { ...unit, state: upState, report: { ...unit.report, invocation: '9' } })
+    const world = await started(echo)
+    const { systemd } = world.cluster.machine(first)
+    systemd.slowStop('echo.service')
+    world.meanwhile = () => {
+      systemd.finishStop('echo.service')
+      systemd.activate('echo.service')
     }
-    Object.assign(world.cluster, { tick: () => [tick(), again()] })
     expect(await fleetctlIn(world, ['stop', 'echo'])).toMatchObject({
       exit: 1,
       stderr:
@@ -93,21 +83,18 @@ describe('stop', () => {
   ])('of %s succeeds despite that reason', async (_, kind) => {
     const world = await started({ 'a.service': service() })
     const reason = { kind, text: 'it is not well' }
-    const running = world.cluster.units.get('a.service')?.running
-    const unit = running?.get(first)
-    if (unit === undefined) throw new Error('a.service runs')
-    if (kind === 'bad-setting') {
-      running?.set(first, { ...unit, report: { ...unit.report, job: { kind: 'restart', result: 'failed' }, reason } })
+    const [state] = await world.cluster.client.listStates()
+    if (state === undefined) throw new Error('a.service runs')
+    const troubled = { ...state, report: { ...state.report, reason } }
+    const refused = { ...state, report: { ...troubled.report, job: { kind: 'restart', result: 'failed' } as const } }
+    // The state before the stop; then, for one poll, a change that is only about the old run; then the real states.
+    const states = [kind === 'bad-setting' ? refused : state, troubled]
+    let pauses = 0
+    world.meanwhile = () => pauses++
+    world.api.overrides.listStates = async (query) => {
+      const stale = states[pauses]
+      return stale === undefined ? await world.cluster.client.listStates(query) : [stale]
     }
-    const { tick } = world.cluster
-    let ticks = 0
-    // For a moment all that is new is about the run.
-    const slowly = (): void => {
-      ticks += 1
-      if (ticks === 1) running?.set(first, { ...unit, report: { ...unit.report, reason } })
-      else tick()
-    }
-    Object.assign(world.cluster, { tick: slowly })
     expect(await fleetctlIn(world, ['stop', 'a'])).toMatchObject({
       exit: 0,
       stderr: 'Successfully stopped units [a.service].\n',
@@ -116,7 +103,7 @@ describe('stop', () => {
 
   it('of a unit whose machine is lost ends, and is no success', async () => {
     const world = await started({ 'a.service': service('[X-Fleet]', `MachineID=${first}`) })
-    loseFirst(world)
+    await loseMachine(world, first)
     expect(await fleetctlIn(world, ['stop', 'a'], { interruptAfterMs: 60_000 })).toMatchObject({
       exit: 1,
       stderr:
@@ -161,7 +148,7 @@ describe('stop', () => {
       exit: 0,
       stderr: 'Successfully stopped units [g.service].\n',
     })
-    expect(world.cluster.units.get('g.service')?.running.get(second)?.state.activeState).toBe('inactive')
+    expect(world.cluster.machine(second).systemd.runtimeOf('g.service')?.activeState).toBe('inactive')
   })
 })
 
@@ -175,7 +162,7 @@ describe('patterns mean units of the cluster, whatever lies in the current folde
     await fleetctlIn(world, ['submit', 'web@.service'])
     world.files.clear()
     world.files.set('web-9.service', service())
-    world.cluster.requests.length = 0
+    world.api.requests.length = 0
     return world
   }
 
@@ -220,10 +207,12 @@ describe('patterns mean units of the cluster, whatever lies in the current folde
 
 describe('destroy', () => {
   it('fails when what it has destroyed still runs, with the reason', async () => {
-    const world = await started({ 'a.service': service('RefuseManualStop=yes') })
+    const world = await started({ 'a.service': refusesStop })
     const { exit, stdout, stderr } = await fleetctlIn(world, ['destroy', 'a'])
     expect([exit, stdout]).toEqual([1, 'Destroyed a.service\n'])
-    expect(stderr).toContain('a.service is destroyed, but still runs on 1a000000.../10.77.0.11: RefuseManualStop=')
+    expect(stderr).toContain(
+      'a.service is destroyed, but still runs on 1a000000.../10.77.0.11: the unit forbids to stop it by itself\n  take out RefuseManualStop=',
+    )
   })
 })
 
@@ -247,13 +236,7 @@ describe('restart', () => {
 
   it('of a global unit leaves the other machines alone when it does not come back on one', async () => {
     const world = await started({ 'g.service': service('[X-Fleet]', 'Global=true') })
-    const stored = world.cluster.units.get('g.service')
-    world.cluster.failWith = (request) => {
-      if (request.startsWith('ORDER') && stored !== undefined) {
-        stored.options = [{ section: 'Service', name: 'ExecStart', value: '/bin/dies' }, ...stored.options.slice(1)]
-      }
-      return undefined
-    }
+    world.cluster.machine(first).systemd.failNextStart('g.service')
     const { exit, stderr } = await fleetctlIn(world, ['restart', 'g'])
     expect([exit, changes(world)]).toEqual([1, [`ORDER g.service restart ${first}`]])
     expect(stderr).toContain('g.service was not restarted on 2 machines.\n')
@@ -263,21 +246,21 @@ describe('restart', () => {
     const world = await started({ 'a.service': service() })
     world.files.set('i.service', service())
     await fleetctlIn(world, ['submit', 'i'])
-    world.cluster.requests.length = 0
+    world.api.requests.length = 0
     const { exit, stderr } = await fleetctlIn(world, ['restart', 'i', 'nosuch', 'a'])
     expect([exit, changes(world)]).toEqual([1, ['ORDER a.service restart']])
     expect(stderr).toContain('Unable to restart unit i.service in state inactive\nSee "fleetctl start i.service".\n')
   })
 
   it('of a unit whose machine is lost is a failure, in the words of the daemon', async () => {
-    const world = await started({ 'a.service': service() })
-    world.cluster.units.get('a.service')?.running.clear()
+    const world = await started({ 'a.service': service('[X-Fleet]', `MachineID=${first}`) })
+    await loseMachine(world, first)
     expect((await fleetctlIn(world, ['restart', 'a'])).exit).toBe(1)
   })
 
   it('does not go on when one does not come back', async () => {
     const world = await started({ 'a.service': service(), 'b.service': service() })
-    world.cluster.stuck.add('a.service')
+    world.cluster.machine(first).systemd.slowStop('a.service')
     const { exit, stderr } = await fleetctlIn(world, ['restart', '--block-attempts=1', 'a', 'b'])
     expect([exit, changes(world)]).toEqual([1, ['ORDER a.service restart']])
     expect(stderr).toContain('Not restarted: b.service.\n')
@@ -292,7 +275,7 @@ describe('restart', () => {
   describe('with an original daemon', () => {
     const original = async (...names: string[]): Promise<World> => {
       const world = await started(Object.fromEntries(names.map((name) => [name, service()])))
-      world.cluster.isOriginal = true
+      world.api.isOriginal = true
       return world
     }
 
@@ -300,13 +283,13 @@ describe('restart', () => {
       const world = await original('a.service')
       expect((await fleetctlIn(world, ['restart', 'a'])).exit).toBe(0)
       expect(changes(world)).toEqual(['PUT a.service - loaded', 'PUT a.service - launched'])
-      const [stop, start] = changes(world).map((change) => world.cluster.requests.indexOf(change))
-      expect(world.cluster.requests.slice(stop, start)).toContain('STATES a.service')
+      const [stop, start] = changes(world).map((change) => world.api.requests.indexOf(change))
+      expect(world.api.requests.slice(stop, start)).toContain('STATES a.service')
     })
 
     it('says that the unit is left stopped if the wait times out between stop and start', async () => {
       const world = await original('a.service')
-      world.cluster.stuck.add('a.service')
+      world.cluster.machine(first).systemd.slowStop('a.service')
       const { exit, stderr } = await fleetctlIn(world, ['restart', '--block-attempts=1', 'a'])
       expect(exit).toBe(1)
       expect(stderr).toContain('It was told to stop, and was not started again. To start it: fleetctl start a.service')

@@ -1,8 +1,8 @@
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { refusal } from './fake-cluster.ts'
-import { fleetctlIn, type World } from './run-fleetctl.ts'
-import { runningWorld, third } from './running-world.ts'
+import { readOnlyRunningWorld } from './running-world.ts'
+import { refusal } from './spy-client.ts'
+import { fleetctlIn, third, type World } from './world.ts'
 
 const member = (at: number, more: Partial<FleetStoreMember> = {}): FleetStoreMember => ({
   id: `${at}${at}`,
@@ -14,23 +14,33 @@ const member = (at: number, more: Partial<FleetStoreMember> = {}): FleetStoreMem
   ...more,
 })
 
+const healthy: FleetStoreMembership = { mayFail: 1, members: [member(1), member(2, { behind: 12 }), member(3)] }
+
 let world: World
 beforeEach(async () => {
-  world = await runningWorld()
-  world.cluster.store = { mayFail: 1, members: [member(1), member(2, { behind: 12 }), member(3)] }
+  world = await readOnlyRunningWorld()
+  // The test cluster's store has no members.
+  world.api.overrides = {
+    store: async () => healthy,
+    addStoreMember: async () => 'done',
+    removeStoreMember: async () => 'done',
+  }
 })
 const store = async (...words: readonly string[]) => await fleetctlIn(world, ['store', ...words], { isTerminal: true })
-const changes = (): readonly string[] => world.cluster.requests.filter((request) => /^(ADD|REMOVE)/.test(request))
+const changes = (): readonly string[] => world.api.requests.filter((request) => /^(ADD|REMOVE)/.test(request))
 
 /** What the store is like at one look after the other; it stays as it is at the last. */
 function looks(...states: readonly FleetStoreMembership[]): void {
   let at = 0
-  Object.defineProperty(world.cluster, 'store', { get: () => states[Math.min(at++, states.length - 1)] })
+  world.api.overrides.store = async () => states[Math.min(at++, states.length - 1)] ?? healthy
 }
 
 describe('store status', () => {
   it('shows what a member says is wrong', async () => {
-    world.cluster.store = { mayFail: 1, members: [member(1), member(2, { problems: ['slow disk'] }), member(3)] }
+    world.api.overrides.store = async () => ({
+      mayFail: 1,
+      members: [member(1), member(2, { problems: ['slow disk'] }), member(3)],
+    })
     expect((await store()).stdout).toContain(`${member(2).peerUrls[0]} says: slow disk\n`)
   })
 
@@ -47,14 +57,14 @@ describe('store status', () => {
     ],
     ['no majority', { mayFail: -1, members: [member(1, { leads: false }), member(2, { behind: undefined })] }],
   ])('says what to do about %s', async (_, found) => {
-    world.cluster.store = found
+    world.api.overrides.store = async () => found
     const { exit, stdout } = await store()
     expect(exit).toBe(1)
     expect(stdout).toMatchSnapshot()
   })
 
   it('says how to get from one machine to three', async () => {
-    world.cluster.store = { mayFail: 0, members: [member(1)] }
+    world.api.overrides.store = async () => ({ mayFail: 0, members: [member(1)] })
     const { exit, stdout } = await store()
     expect([exit, stdout]).toEqual([0, expect.stringContaining('With 2 more, any one may: fleetctl store add MACHINE')])
   })
@@ -120,7 +130,7 @@ describe('store remove', () => {
     'takes %s, and waits for a leader',
     async (name) => {
       const left = [member(1, { leads: false }), member(2)]
-      looks(world.cluster.store, { mayFail: 0, members: left }, { mayFail: 0, members: [member(1), member(2)] })
+      looks(healthy, { mayFail: 0, members: left }, { mayFail: 0, members: [member(1), member(2)] })
       const { exit, stdout } = await store('remove', name)
       expect([exit, stdout]).toEqual([
         0,
@@ -134,14 +144,17 @@ describe('store remove', () => {
   )
 
   it('with --force, does not wait for a leader that the remaining members cannot elect', async () => {
-    world.cluster.store = { mayFail: 0, members: [member(1), member(2), member(3, { behind: undefined })] }
+    world.api.overrides.store = async () => ({
+      mayFail: 0,
+      members: [member(1), member(2), member(3, { behind: undefined })],
+    })
     const { exit, stdout } = await store('remove', '--force', 'm1')
     expect([exit, stdout]).toEqual([0, expect.stringContaining('takes no changes until 1 more member can be reached')])
     expect(changes()).toEqual(['REMOVE 11 by force'])
   })
 
   it('succeeds when the fleetd that it asks is the one that ends', async () => {
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       changes().length > 0 && !request.startsWith('REMOVE') ? refusal(503, 'stopping') : undefined
     expect(await store('remove', 'm1')).toMatchObject({
       exit: 0,
@@ -150,14 +163,18 @@ describe('store remove', () => {
   })
 
   it("finds the member of a lost machine by the member's name", async () => {
-    world.cluster.machines.pop()
-    world.cluster.store = { mayFail: 0, members: [member(1), member(2), member(3, { name: third, behind: undefined })] }
+    world.api.overrides.listMachines = async () =>
+      (await world.cluster.client.listMachines()).filter(({ id }) => id !== third)
+    world.api.overrides.store = async () => ({
+      mayFail: 0,
+      members: [member(1), member(2), member(3, { name: third, behind: undefined })],
+    })
     expect((await store('remove', third.slice(0, 8))).exit).toBe(0)
     expect(changes()).toEqual(['REMOVE 33'])
   })
 
   it("prints fleetd's refusal, and lists the members", async () => {
-    world.cluster.failWith = (request) =>
+    world.api.failWith = (request) =>
       request.startsWith('REMOVE') ? refusal(409, 'the others would be no majority') : undefined
     const refused = await store('remove', 'm3')
     expect([refused.exit, refused.stderr]).toEqual([1, 'Nothing done: the others would be no majority\n'])

@@ -1,14 +1,14 @@
 import { runCooperatively } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
-import { fleetctlIn } from './run-fleetctl.ts'
-import { first, runningWorld, second, service, ssd, third } from './running-world.ts'
+import { readOnlyRunningWorld, runningWorld, service, ssd } from './running-world.ts'
+import { first, fleetctlIn, second, third } from './world.ts'
 
-const whatIf = async (...args: string[]) => fleetctlIn(await runningWorld(), ['what-if', ...args])
+const whatIf = async (...args: string[]) => fleetctlIn(await readOnlyRunningWorld(), ['what-if', ...args])
 const json = async (...args: string[]): Promise<unknown> =>
   JSON.parse((await whatIf('--output', 'json', ...args)).stdout)
 
 it('what-if and why read a unit as fleetd does', async () => {
-  const world = await runningWorld()
+  const world = await readOnlyRunningWorld()
   world.files.set('n.service', service('[X-Fleet]', 'MachineMetadata=disk=nvme zone=nowhere'))
   const added = await fleetctlIn(world, ['what-if', 'add', 'n', '--fail-on-unplaced'])
   expect(added).toMatchObject({ exit: 1, stdout: expect.stringContaining('n.service') })
@@ -32,13 +32,13 @@ describe('what-if', () => {
   ])('%j', async (args) => expect((await whatIf(...args)).stdout).toMatchSnapshot())
 
   it('reads the cluster once and changes nothing', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     await fleetctlIn(world, ['what-if', 'lose', '--any', '2'])
-    expect(world.cluster.requests).toEqual(['LIST units', 'STATES all', 'LIST machines'])
+    expect(world.api.requests).toEqual(['LIST units', 'STATES all', 'LIST machines'])
   })
 
   it('fits eighty columns on a terminal', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     const argv = ['what-if', 'lose', '--any', '2', '--all']
     const { stdout } = await fleetctlIn(world, argv, { isTerminal: true, env: { NO_COLOR: '1' } })
     const widths = stdout.split('\n').map((line) => line.replaceAll(/[^\t]{0,7}\t/g, ' '.repeat(8)).length)
@@ -49,9 +49,7 @@ describe('what-if', () => {
     const world = await runningWorld()
     world.files.set('g.service', service('[X-Fleet]', 'Global=true'))
     await fleetctlIn(world, ['start', 'g'])
-    world.cluster.machines.forEach((machine, index) => {
-      if (index === 1) machine.metadata = {}
-    })
+    await world.cluster.client.changeMetadata([{ kind: 'remove', machineId: second, key: 'disk' }])
     const answer = await fleetctlIn(world, ['what-if', 'drain', '--output', 'json', first ?? ''])
     expect(JSON.parse(answer.stdout)).toMatchObject({
       consequences: {
@@ -166,7 +164,7 @@ describe('what-if', () => {
 
 describe('what-if of files', () => {
   it('tells where new units would run, and which would not, with the line of the file', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     world.files.set('units/x.service', service('[X-Fleet]', 'MachineMetadata=disk=hdd'))
     world.files.set('units/w@.service', service('[X-Fleet]', 'Conflicts=w@*.service'))
     world.files.set('units/g.service', service('[X-Fleet]', 'Global=true', 'MachineMetadata=disk=ssd'))
@@ -177,7 +175,7 @@ describe('what-if of files', () => {
   })
 
   it('tells where a unit would go with other text, and keeps it where it still fits', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     world.files.set('a.service', service('[X-Fleet]', 'MachineMetadata=az=us-west-1b'))
     world.files.set('b.service', ssd)
     const { stdout } = await fleetctlIn(world, ['what-if', 'edit', 'a.service', 'b.service', '--output', 'json'])
@@ -189,7 +187,7 @@ describe('what-if of files', () => {
   })
 
   it('prints the warnings about a file', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     world.files.set('n.service', service('[X-Fleet]', 'Conflict=a.service'))
     expect((await fleetctlIn(world, ['what-if', 'add', 'n'])).stderr).toContain('Conflict')
   })
@@ -197,7 +195,7 @@ describe('what-if of files', () => {
 
 describe('a long what-if', () => {
   it('stops at Ctrl-C with the worst so far', async () => {
-    const world = await runningWorld()
+    const world = await readOnlyRunningWorld()
     const argv = ['what-if', 'lose', '--any', '1']
     const { exit, stdout, stderr } = await fleetctlIn(world, argv, { interruptAfterMs: 0, lookMs: 21 })
     expect(exit).toBe(130)
@@ -208,7 +206,7 @@ describe('a long what-if', () => {
 
   it('shows its progress on a terminal', async () => {
     const argv = ['what-if', 'lose', '--any', '2']
-    const { stderr } = await fleetctlIn(await runningWorld(), argv, { isTerminal: true, lookMs: 600 })
+    const { stderr } = await fleetctlIn(await readOnlyRunningWorld(), argv, { isTerminal: true, lookMs: 600 })
     expect(stderr).toContain('1 of 3 sets, so far 1 leaves units without a machine, at worst 1')
   })
 

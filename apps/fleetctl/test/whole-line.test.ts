@@ -3,9 +3,9 @@ import { type HttpListener, serve } from '@cluster/http'
 import { createTestCluster, type TestCluster } from '@cluster/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openFleetClient } from '../src/open-fleet.ts'
-import { createWorld, fleetctlWith } from './run-fleetctl.ts'
+import { createComputer, fleetctlWith } from './run-fleetctl.ts'
 
-const world = { ...createWorld(), openFleet: openFleetClient }
+const world = { ...createComputer(), openFleet: openFleetClient }
 let cluster: TestCluster
 let listener: HttpListener
 

@@ -1,33 +1,30 @@
 import { groupPlacementReasons } from '@cluster/fleet-ops'
 import { describe, expect, it } from 'vitest'
 import { renderPlacementReasons } from '../src/print/machine-reasons.ts'
-import { createWorld, fleetctlIn, type World } from './run-fleetctl.ts'
+import { advance, createWorld, first, fleetctlIn, readOnlyWorld, second, third, type World } from './world.ts'
 
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/sleep infinity\n${lines.join('\n')}\n`
-const [first, second, third] = [
-  '1a000000000000000000000000000001',
-  '2b000000000000000000000000000002',
-  '3c000000000000000000000000000003',
-]
 
 async function worldWith(files: Readonly<Record<string, string>>, ...start: readonly string[]): Promise<World> {
-  const world = createWorld()
+  const world = await createWorld()
   for (const [path, text] of Object.entries(files)) world.files.set(path, text)
   if (start.length > 0) await fleetctlIn(world, ['start', '--no-block', ...start])
-  world.cluster.tick()
+  await advance(world)
   return world
 }
 
 describe('why of a unit that no machine can run', () => {
   const files = { 'units/db.service': `# the database\n${service('', '[X-Fleet]', 'MachineMetadata=disk=hdd')}` }
 
+  const waiting = readOnlyWorld(() => worldWith(files, 'units/db.service'))
+
   it('says it with rule, line of the file here, and remedies', async () => {
-    const world = await worldWith(files, 'units/db.service')
+    const world = await waiting()
     expect((await fleetctlIn(world, ['why', 'units/db.service'])).stdout).toMatchSnapshot()
   })
 
   it('fits eighty columns on a terminal', async () => {
-    const world = await worldWith(files, 'units/db.service')
+    const world = await waiting()
     const { stdout } = await fleetctlIn(world, ['why', 'units/db.service'], {
       isTerminal: true,
       env: { NO_COLOR: '1' },
@@ -36,7 +33,7 @@ describe('why of a unit that no machine can run', () => {
   })
 
   it('counts lines as fleetctl cat prints them where the file here is another', async () => {
-    const world = await worldWith(files, 'units/db.service')
+    const world = await waiting()
     world.files.set('units/db.service', service('[X-Fleet]', 'MachineMetadata=disk=tape'))
     expect((await fleetctlIn(world, ['why', 'units/db.service'])).stdout).toContain(
       'db.service:5: MachineMetadata=disk=hdd',
@@ -44,7 +41,7 @@ describe('why of a unit that no machine can run', () => {
   })
 
   it('as JSON names place and remedies', async () => {
-    const world = await worldWith(files, 'units/db.service')
+    const world = await waiting()
     const { stdout } = await fleetctlIn(world, ['why', '--output', 'json', 'units/db.service'])
     expect(JSON.parse(stdout)).toMatchObject({
       isSubmitted: true,
@@ -59,7 +56,7 @@ describe('why of a unit that no machine can run', () => {
   })
 
   it('as lines with TABs has the place last', async () => {
-    const world = await worldWith(files, 'units/db.service')
+    const world = await waiting()
     const { stdout } = await fleetctlIn(world, ['why', '--output', 'plain', 'db'])
     expect(stdout.split('\n')[0]).toBe(
       '1a000000.../10.77.0.11\tno\tmetadata\tmetadata disk=hdd is required, the machine has disk=ssd\tdb.service:5: MachineMetadata=disk=hdd',
@@ -103,7 +100,7 @@ describe('why of a file that the cluster does not have', () => {
     const { exit, stdout } = await fleetctlIn(world, ['why', 'units/a.service'])
     expect(exit).toBe(0)
     expect(stdout).toContain(`a.service is not in the cluster; if started, it would run on 1a000000.../10.77.0.11`)
-    expect(world.cluster.requests.some((request) => request.startsWith('PUT'))).toBe(false)
+    expect(world.api.requests.some((request) => request.startsWith('PUT'))).toBe(false)
   })
 
   it('tells that it would wait, and what would help', async () => {

@@ -1,6 +1,6 @@
 /** Plays a recorded dialogue with a cluster: requests to the API, changes in the store, and what the store holds then. */
 
-import { type AnyWorld, createWorld, fleetctlWith } from '@cluster/fleetctl/test-support'
+import { type AnyWorld, createComputer, fleetctlWith } from '@cluster/fleetctl/test-support'
 import type { KvEntry } from '@cluster/kv'
 import { differences } from '../differences.ts'
 import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
@@ -18,7 +18,7 @@ export async function playFleetScript(
   const [, pageSize] = /token_limit=(\d+)/.exec(String(script['note'])) ?? []
   await using fleet = await openFleetCluster(pageSize === undefined ? undefined : Number(pageSize))
   const found: Difference[] = []
-  const world = { ...createWorld(), openFleet: fleet.open, machineId: fleet.cluster.machine(0).id }
+  const world = { ...createComputer(), openFleet: fleet.open, machineId: fleet.cluster.machine(0).id }
   const stage = { fleet, world, frozenAtMs: 0 }
   for (const [index, recorded] of objectsIn(script, 'steps').entries()) {
     const step = fleet.filledIn(recorded)

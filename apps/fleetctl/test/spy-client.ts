@@ -1,0 +1,98 @@
+/** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
+import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
+
+type Methods = Omit<FleetClient, 'endpoint' | 'watch'>
+
+export type ClientSpy = {
+  readonly client: FleetClient & AsyncDisposable
+  /** Every request so far, such as `PUT a.service options launched`. */
+  readonly requests: string[]
+  /** Called before each request. If it returns an error, the request fails with it. */
+  failWith: ((request: string) => Error | undefined) | undefined
+  /** Methods that answer in place of the real client's. */
+  overrides: { -readonly [Name in keyof Methods]?: Methods[Name] }
+  /** Imitates an original fleetd: it has only the routes of fleet 1.0, and its states have no reports. */
+  isOriginal: boolean
+}
+
+/** How `requests` names a call. Methods that are not listed appear under their own name. */
+const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[Name]>) => string } = {
+  listUnits: () => 'LIST units',
+  listMachines: () => 'LIST machines',
+  listStates: (query) => `STATES ${query?.unit ?? 'all'}`,
+  getUnit: (name) => `GET ${name}`,
+  putUnit: (name, { options, targetState }) => `PUT ${name} ${options ? 'options' : '-'} ${targetState ?? '-'}`,
+  setTargetState: (name, targetState) => `PUT ${name} - ${targetState}`,
+  deleteUnit: (name) => `DELETE ${name}`,
+  order: (name, { kind, machineId = '' }) => `ORDER ${name} ${kind} ${machineId}`.trim(),
+  readLog: (name) => `LOG ${name}`,
+  cordon: ({ machineId, drain }) => `CORDON ${machineId} ${drain}`,
+  uncordon: (machineId) => `UNCORDON ${machineId}`,
+  releaseBrake: () => 'DELETE brake',
+  addStoreMember: (url) => `ADD ${url}`,
+  removeStoreMember: (id, query) => `REMOVE ${id}${query?.isForced ? ' by force' : ''}`,
+}
+
+export function spyOnClient(real: FleetClient): ClientSpy {
+  const { endpoint: _, watch, ...methods } = real
+  const original = originalMethods(real)
+  const wrap =
+    (name: keyof Methods) =>
+    async (...args: unknown[]): Promise<unknown> => {
+      const request: string = Reflect.apply(labels[name] ?? (() => name), undefined, args)
+      spy.requests.push(request)
+      if (args.some((arg) => arg instanceof AbortSignal && arg.aborted)) {
+        throw new FleetApiError('fleet-api/aborted', 'given up')
+      }
+      const failure = spy.failWith?.(request)
+      if (failure !== undefined) throw failure
+      const method = spy.overrides[name] ?? (spy.isOriginal ? original : real)[name] ?? unsupported
+      const answer: unknown = await Reflect.apply(method, undefined, args)
+      // The cluster first does all that takes no time, so that no test depends on a race between promises.
+      if (/^(PUT|DELETE|ORDER|(UN)?CORDON) /.test(request)) await new Promise(setImmediate)
+      return answer
+    }
+  const spy: ClientSpy = {
+    client: {
+      ...real,
+      ...Object.fromEntries(Object.keys(methods).map((name) => [name, wrap(name as keyof Methods)])),
+      watch: (options) => (spy.isOriginal ? unsupported() : watch(options)),
+      [Symbol.asyncDispose]: async () => undefined,
+    },
+    requests: [],
+    failWith: undefined,
+    overrides: {},
+    isOriginal: false,
+  }
+  return spy
+}
+
+function originalMethods(real: FleetClient): Partial<Methods> {
+  const { listMachines, setTargetState, deleteUnit } = real
+  /** An original agent calls a unit launched even if systemd cannot load it. */
+  const asOriginal = async (unit: FleetUnit): Promise<FleetUnit> => {
+    if (unit.targetState !== 'launched' || unit.currentState !== 'loaded') return unit
+    const { loadState = 'loaded' } = (await real.getState(unit.name)) ?? {}
+    return loadState === 'loaded' ? unit : { ...unit, currentState: 'launched' }
+  }
+  return {
+    listMachines,
+    listUnits: async (signal) => await Promise.all((await real.listUnits(signal)).map(asOriginal)),
+    getUnit: (...args) => real.getUnit(...args).then((unit) => unit && asOriginal(unit)),
+    setTargetState,
+    deleteUnit,
+    putUnit: async (...args) => {
+      const { kind } = await real.putUnit(...args)
+      return { kind: kind === 'replaced' ? 'created' : kind, warnings: [] }
+    },
+    listStates: async (...args) => (await real.listStates(...args)).map(({ report: _, ...state }) => state),
+  }
+}
+
+function unsupported(): never {
+  throw new FleetApiError('fleet-api/unsupported', 'this daemon does not have the route')
+}
+
+/** The client's error for a request that the daemon has refused. */
+export const refusal = (status: number, message: string): FleetApiError =>
+  new FleetApiError('fleet-api/refused', `HTTP ${status}: ${message}`, { answer: { status, message, body: '' } })
