@@ -1,4 +1,4 @@
-/** Applies a document's steps in order. A failed step does not stop the remaining ones. */
+/** Applies a cloud-config's provisioning steps in order. A failed step does not stop the remaining ones. */
 import { rm } from 'node:fs/promises'
 import { describeStep, type ProvisioningStep } from '@cluster/cloud-config'
 import { type HostChangeContext, type PlannedHostChange, planHostChange } from './change.ts'
@@ -19,7 +19,7 @@ export async function applySteps(
   { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
 ): Promise<ApplyResult> {
   let [changes, failures, isUnread] = [0, 0, false]
-  // Whether anything had changed before the first unit command. Starting one unit is no reason to restart another.
+  // Whether the machine changed before the first systemctl command. Only then are units restarted.
   let hasChanged: boolean | undefined
   const attempt = async (what: string, find: () => Promise<PlannedHostChange | undefined>): Promise<void> => {
     try {

@@ -1,9 +1,9 @@
-/** Merges a document's SSH keys into a user's existing `authorized_keys`. */
+/** Merges a cloud-config's SSH keys into a user's existing `authorized_keys`. */
 
 import * as v from 'valibot'
 import { splitLines } from './diff-lines.ts'
 
-/** Returns `authorized_keys` with the keys under this label replaced. All other lines are kept. */
+/** Returns `authorized_keys` with the keys tagged with `label` (their source) replaced. Other lines are kept. */
 export function replaceAuthorizedKeys(before: string, label: string, keys: readonly string[]): string {
   const [begin, end] = [`# Written by cloudinit, and replaced at its next run: ${label}`, `# End of ${label}`]
   const lines = [...splitLines(before)]

@@ -33,7 +33,7 @@ export type HostChangeContext = {
   readonly hasChanged: boolean
 }
 
-/** Returns the change that a step needs, or `undefined` if there is none. @throws if the step cannot be applied */
+/** Compares a provisioning step with the host; `undefined` if no change is needed. @throws if it cannot be applied */
 export async function planHostChange(
   step: ProvisioningStep,
   { root, run, get, workspace, hasChanged }: HostChangeContext,

@@ -12,7 +12,7 @@ import * as v from 'valibot'
 
 export type RootAndWorkspace = { readonly root: string; readonly workspace: string }
 
-/** For each source, the hash of each written file by path. A damaged part counts as empty, so nothing is removed. */
+/** Schema of the record of written files: user-data source → path → hash. A damaged part counts as empty. */
 const writtenFiles = v.pipe(
   v.string(),
   v.parseJson(),
@@ -23,7 +23,7 @@ const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/fla
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
-/** Returns the files that an earlier run with the same source wrote and that are no longer wanted. */
+/** The files that an earlier cloud-config from the same data source wrote and the current one does not. */
 export function obsoleteFiles(
   { root, workspace }: RootAndWorkspace,
   source: string,

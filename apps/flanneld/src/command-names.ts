@@ -1,7 +1,4 @@
-/**
- * The names of the commands. Without one, the daemon starts. The list is separate so that the daemon loads no command
- * code.
- */
+/** flanneld's subcommand names, in a file of their own so that the daemon loads no command code. */
 export const commandNames = [
   'status',
   'check',

@@ -7,7 +7,7 @@ import { systemClock } from '@cluster/prelude/system'
 import { formatIp4 } from '@cluster/subnet'
 import type { FlanneldConfig } from './config.ts'
 
-/** The returned function looks up the interface on every call, and logs it only when it has changed. */
+/** Returns a function that looks up the external interface on every call, and logs it when it has changed. */
 export function createInterfaceFinder(
   { external }: Pick<FlanneldConfig, 'external'>,
   log: Logger,

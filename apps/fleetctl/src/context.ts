@@ -1,7 +1,4 @@
-/**
- * The dependencies of a command: streams, clock, files, programs and fleetd. `main.ts` supplies real ones, tests supply
- * fakes.
- */
+/** The dependencies of a command: streams, clock, files, programs and fleetd. Tests supply fakes. */
 
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
@@ -27,10 +24,7 @@ type Host = {
   readonly makeFolderFor: (path: string) => Promise<void>
   /** Pipes stdin to a local Unix socket and the socket to stdout, until either ends. */
   readonly forward: (path: string, signal: AbortSignal) => Promise<void>
-  /**
-   * Maps machine IDs to the state directories of local process supervisors. Skips those without a readable
-   * `machine-id`.
-   */
+  /** Maps machine IDs to the state directories of local process supervisors that have a readable `machine-id`. */
   readonly processMachines: (folders: readonly string[]) => Promise<ReadonlyMap<string, string>>
   /** The `Description=` of a supervised unit with specifiers expanded; `undefined` if it cannot be read. */
   readonly describeProcess: (folder: string, unit: string) => Promise<string | undefined>

@@ -19,10 +19,7 @@ import { printFailure, printHint, printStderr } from './print/messages.ts'
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
-  /**
-   * Selects which generated units a podman Quadlet file argument expands to. If absent, the command takes no such
-   * files.
-   */
+  /** Which generated units a podman Quadlet file argument expands to. Absent: the command takes no such files. */
   readonly quadlet?: QuadletCommandKind
   /** Whether the command runs until it is interrupted or the reader of its output goes away. */
   readonly isEndless?: (flags: FlagValues<F>) => boolean

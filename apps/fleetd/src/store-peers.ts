@@ -1,7 +1,4 @@
-/**
- * Determines which entry of `peers` is this fleetd, and whether its store bootstraps a new cluster or joins an existing
- * one.
- */
+/** Finds which entry of `peers` is this fleetd, and whether its store bootstraps a cluster or joins one. */
 
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'

@@ -3,16 +3,13 @@ import type { Io } from '@cluster/cli'
 import type { Clock, Random } from '@cluster/prelude'
 import type { GlobalFlags } from './flags.ts'
 
-/**
- * The name by which the program was called. As `etcdctl` it imitates that program exactly; as `kvctl` it has more
- * features.
- */
+/** The name by which the program was called. `etcdctl` imitates that program exactly; `kvctl` has more features. */
 export type ProgramName = 'etcdctl' | 'kvctl'
 
 /** The result of spawning a program. */
 export type SpawnResult = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
 
-/** The program's ports to the outside world. `main.ts` passes the real ones, and tests pass fakes. */
+/** The program's access to the operating system. `main.ts` passes real implementations, and tests pass fakes. */
 export type SystemPorts = {
   readonly program: ProgramName
   readonly io: Io

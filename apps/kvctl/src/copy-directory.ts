@@ -13,7 +13,7 @@ import { kvctlError } from './failure.ts'
 
 type CopyOptions = {
   readonly from: string
-  /** Must not exist, or be empty. */
+  /** The directory to copy to. It must not exist, or be empty. */
   readonly to: string
   /** The size of the copy's log segments. */
   readonly segmentSizeBytes?: number | undefined

@@ -20,10 +20,7 @@ import { bytesField, numberField, readMessage } from './protobuf.ts'
 /** The tree, with the index and term of the last applied entry. */
 export type EtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
 
-/**
- * Rebuilds the v2 tree from etcd's snapshot and WAL. @throws KvctlError if the path is no etcd data directory, or is
- * damaged
- */
+/** Rebuilds the v2 tree from etcd's snapshot and WAL. @throws KvctlError for a foreign or damaged directory */
 export function readEtcdDirectory(directory: string): EtcdStore {
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const entries = readLog(join(directory, 'member/wal'), snapshot.index)

@@ -6,10 +6,7 @@ import { decodeUtf8ByteString } from '@cluster/prelude'
 
 export type ImportedKey = {
   readonly key: string
-  /**
-   * Bytes if the value is not valid text. `undefined` marks a directory, which is listed only if it is empty or has a
-   * TTL.
-   */
+  /** Bytes if the value is not valid text. `undefined` marks a directory that is empty or has a TTL. */
   readonly value: string | Uint8Array | undefined
   /** Absent if the key never expires. */
   readonly expiresMs?: number | undefined

@@ -1,4 +1,4 @@
-/** Entry point of kvctl and etcdctl: the real ports, signals and the exit code. */
+/** Entry point of kvctl and etcdctl: supplies the real system adapters, handles signals and sets the exit code. */
 import { basename } from 'node:path'
 import { createProcessIo, readPassword } from '@cluster/cli'
 import { systemClock, systemRandom } from '@cluster/prelude/system'

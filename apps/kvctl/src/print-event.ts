@@ -9,10 +9,7 @@ import { type JsonValue, renderGoJson } from '@cluster/go-text'
 import type { V2Event, V2Node } from '@cluster/kv-client'
 import type { Context } from './command.ts'
 
-/**
- * Prints an event in the format of `--output`. As in etcdctl, an unknown format is reported on stderr but is not a
- * failure.
- */
+/** Prints an event as `--output` asks. As in etcdctl, an unknown format is reported but is not a failure. */
 export function printEvent({ io, globals }: Context, event: V2Event): void {
   const form = globals.output
   const render = forms[form]

@@ -14,9 +14,8 @@ const quotaBytes = 64 * 2 ** 20
  */
 const keyBytes = 1024
 /**
- * The bytes of a request above this size are charged to the quota on every request, because the Raft log keeps
- * thousands
- * of requests, even those that change nothing.
+ * The bytes of a request above this size are charged to the quota on every request, because the Raft log
+ * keeps thousands of requests, even those that change nothing.
  */
 const requestBytes = 32 * 1024
 /** How often usage is recounted, which releases the quota of deleted and expired keys. */

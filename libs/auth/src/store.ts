@@ -45,10 +45,7 @@ export type AgentAuthContext = {
   readonly isOwnLease: (value: string) => boolean
 }
 
-/**
- * A condition that an agent's write must meet. `name` is the key segment that matched the `*` in the permission's
- * pattern.
- */
+/** A condition that an agent's write must meet. `name` is the key segment that matched the pattern's `*`. */
 type Condition<Request> = (request: Request, facts: AgentAuthContext, name: string) => boolean
 
 export type AgentStorePermission = {
@@ -87,10 +84,7 @@ export const agentNonRegistryPermissions: readonly AgentStorePermission[] = [
 /** The routes that clients need to discover the store and its members. */
 const openRoutes = ['GET /version', 'GET /health', 'GET /v2/members']
 
-/**
- * Decides whether an agent may make a store request. The returned rule never quotes the agent's input, so it is safe to
- * log.
- */
+/** Decides whether an agent may make a store request. The reason never quotes its input, so it is safe to log. */
 export function authorizeAgentRequest(
   rights: readonly AgentStorePermission[],
   request: StoreRequest,

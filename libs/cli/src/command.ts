@@ -95,7 +95,7 @@ export type CommandLine<Context, Globals extends Flags = Flags> = {
   readonly examples: readonly Example[]
   /** Global flags, allowed before and after the command. */
   readonly flags: Globals
-  /** If set, each global flag is also a variable with this prefix. The flag wins; an empty variable counts as unset. */
+  /** If set, each global flag is also an environment variable with this prefix. The flag wins; empty is unset. */
   readonly environmentPrefix?: string | undefined
   /** The rules for parsing flags and command names. Default: `gnuSyntax`, with abbreviated command names allowed. */
   readonly dialect?: CommandLineDialect | undefined

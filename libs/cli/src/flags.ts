@@ -12,7 +12,7 @@ export type Flag<T = unknown> = {
   readonly placeholder: string
   /** Converts the text of a flag, a variable or a configuration line. The error says what was expected. */
   readonly parse: (text: string) => Result<T, string>
-  /** A switch means `true` without a value, and never consumes the next argument. */
+  /** Whether this is a boolean flag: `true` if given without a value, and never consuming the next argument. */
   readonly isSwitch: boolean
   /** Error messages and help must not show the value. */
   readonly isSecret: boolean

@@ -34,7 +34,7 @@ function checkFiles(
       const remedy = 'add “path: /…”, indented like the other keys of the file'
       report.error('missing-name', lineOf(file), 'this file has no path', remedy)
     }
-    // YAML tools rewrite 0644 as 420 and 0777 as 511, which are then read as octal (trap 18).
+    // YAML tools rewrite the modes 0644 as 420 and 0777 as 511, which cloud-init then reads as octal (trap 18).
     if (file.permissions !== '420' && file.permissions !== '511') continue
     const octal = `0${Number(file.permissions).toString(8)}`
     const message = `mode ${file.permissions} looks like ${octal} in decimal`

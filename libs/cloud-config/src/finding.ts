@@ -41,10 +41,7 @@ export type CloudConfigFinding = {
   readonly message: string
   /** How to fix the problem, as an imperative. */
   readonly remedy: string
-  /**
-   * A value in the document is dropped. coreos-cloudinit only warns about that; callers may want to treat it as an
-   * error.
-   */
+  /** The finding is about a dropped value. coreos-cloudinit only warns; callers may treat it as an error. */
   readonly losesValue?: true
 }
 

@@ -64,7 +64,7 @@ export function planCloudConfig(userData: string | Uint8Array, machine: TargetMa
   const { text, unknown } = substituteAddresses(source, addresses)
   const kind = recognizeUserData(text)
   reportKind(kind, text, report)
-  // Only for cloud-config: in a script, the name may be one of the script's own variables.
+  // Report unknown address variables only in a cloud-config: a script may define `$private_ipv4` itself.
   for (const { name, line } of kind === 'cloud-config' ? unknown : []) {
     const remedy = `set ${addressEnvVariable(name)} in /etc/environment, or write \\$${name} to keep the text`
     report.error('unknown-address', line, `the address for $${name} is not known`, remedy)

@@ -6,8 +6,7 @@ export type UserDataKind = 'empty' | 'cloud-config' | 'script' | 'ignition' | 'u
 export function recognizeUserData(text: string): UserDataKind {
   if (text === '') return 'empty'
   if (text.startsWith('#!')) return 'script'
-  // Leading white space makes coreos-cloudinit ignore the document and its SSH keys; here it is only a warning (trap
-  // 3).
+  // coreos-cloudinit ignores user-data with white space before the header; here it is only a warning (trap 3).
   if (/^\s*#cloud-config[^\S\n]*(\n|$)/.test(text)) return 'cloud-config'
   return v.safeParse(ignitionConfig, text).success ? 'ignition' : 'unrecognized'
 }

@@ -232,7 +232,7 @@ function buildTree(
     return isCut && text.endsWith('\n') ? text.slice(0, -1) : text
   }
 
-  // The last anchor of a name counts, also for an alias in front of it.
+  // Collect all anchors first: an alias resolves to the last anchor of its name, even one later in the file.
   visit(document, {
     Node: (_, node) => {
       if (!isAlias(node) && node.anchor !== undefined) anchors.set(node.anchor, node)

@@ -58,10 +58,7 @@ export async function readConfig<Options extends Flags>(
 
   const given = new Map<string, FlagSetting>()
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
-  /**
-   * Finds the source that sets an option: flag, else environment, else file. `text` is absent for a bare key in the
-   * file.
-   */
+  /** Finds what sets an option: flag, else environment, else file. `text` is absent for a bare key in the file. */
   const choose = (key: string): { readonly source: FlagSource; readonly text: string | undefined } | undefined => {
     if (flags.values.has(key)) return { source: { kind: 'flag', flag: keyToFlag(key) }, text: flags.values.get(key) }
     const variable = environmentPrefix + key.toUpperCase()

@@ -2,10 +2,7 @@
 import { escapeControlCharacters, type LogFields } from '@cluster/prelude'
 import { roundForLog } from './printable.ts'
 
-/**
- * Renders each field as ` key=value`. Simple words stay bare and other values become JSON, so that the line can be
- * parsed.
- */
+/** Renders each field as ` key=value`. Simple words stay bare; other values become JSON, to keep lines parsable. */
 export const renderLogFields = (fields: LogFields): string =>
   Object.entries(fields)
     .filter(([, value]) => value !== undefined)

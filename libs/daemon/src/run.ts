@@ -24,10 +24,7 @@ export type DaemonOptions = {
   /** The log line with which the shutdown starts. */
   readonly stoppingMessage?: string | undefined
   readonly name: string
-  /**
-   * The daemon's main loop. If it returns, the exit code is 0; if it throws, the error is printed and the code is not
-   * 0.
-   */
+  /** The daemon's main loop. Returning exits with 0; throwing prints the error and exits with another code. */
   readonly main: (context: DaemonContext) => Promise<void>
   readonly log: Logger
   /** Time from the signal to a forced exit. Default: 30 s, well below systemd's TimeoutStopSec of 90 s. */

@@ -102,10 +102,7 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
       metrics.junk.add(labels)
       limiter.add(`junk ${fault}`, (all) => log.warn('ignoring a key that is not a valid lease', all), fields)
     },
-    /**
-     * Logs that subnet leases vanished from the store (it was wiped or restored) while their machines may still be
-     * running.
-     */
+    /** Logs that subnet leases vanished in a wipe or restore of the store, though their machines may still run. */
     leasesLost: (fields: LogFields) =>
       limited('warn', 'leases are missing in the store; giving their machines time to write them again', fields),
     peerRefused: (cause: string, fields: SubnetFields) =>

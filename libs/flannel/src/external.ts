@@ -8,10 +8,7 @@ export type ExternalInterface = {
   readonly mtu: number
   /** The local address: the source of vxlan packets, and the address that udp binds. */
   readonly interfaceAddress: string
-  /**
-   * The address at which peers reach this machine (`PublicIP` in the lease). It differs from the interface address
-   * behind NAT.
-   */
+  /** The address at which peers reach this machine (the lease's `PublicIP`). Behind NAT it is not the local one. */
   readonly publicIp: string
 }
 

@@ -25,10 +25,7 @@ export type RouteReply = FleetResponse & {
 
 export type RouteCaller = {
   readonly send: (route: Route, call: RouteArguments) => Promise<RouteReply>
-  /**
-   * Sends a route's request. Returns the decoded reply, the items of all pages, `done` for no body, or one of its
-   * `outcomes`.
-   */
+  /** Sends a route's request. Returns the decoded reply, all pages' items, `done` if empty, or an `outcomes` value. */
   readonly call: (route: Route, call: RouteArguments) => Promise<unknown>
 }
 

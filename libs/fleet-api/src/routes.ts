@@ -133,10 +133,7 @@ export const routes = {
     reply: schema.placementExplanationSchema,
     outcomes: { 404: 'no-such-unit' },
   }),
-  /**
-   * Starts, stops or restarts a unit once. Returns the ID of this order, which agents report after they have accepted
-   * it.
-   */
+  /** Starts, stops or restarts a unit once. Returns the command's ID, which agents report once they accept it. */
   order: route('PUT', '/fleet/v1/units/{name}/order', 'run', {
     summary: 'Start, stop or restart a unit once',
     body: schema.oneTimeUnitCommandSchema,

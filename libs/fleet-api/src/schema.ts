@@ -111,11 +111,10 @@ const unitStart = object({
 })
 
 /**
- * The result of a unit's latest start, as its agent reports it. It applies to the unit file with the state's `hash`,
- * and
- * to the report's `order` or a later start. `succeeded` is final for this start; a service without readiness
- * notification (`Type=simple`) must first stay active for one second. `failed` changes to `succeeded` if a retry or
- * `Restart=` brings the unit up after all.
+ * The result of a unit's latest start, as its agent reports it. It applies to the unit file with the state's
+ * `hash`, and to the start command in the report's `order` or a later start. `succeeded` is final; a service
+ * without readiness notification (`Type=simple`) must first stay active for one second. `failed` changes to
+ * `succeeded` if a retry or `Restart=` brings the unit up after all.
  */
 export type UnitStartResult = DecodedValue<typeof unitStart>
 
@@ -368,10 +367,7 @@ const machineVerdict = object({
   verdict: v.fallback(v.optional(verdict), undefined),
 })
 
-/**
- * Whether one machine can run a unit, and by which rule. The `verdict` details are absent if only a newer daemon knows
- * it.
- */
+/** Whether one machine can run a unit, and by which rule. `verdict` is absent if this client lacks the rule. */
 export type MachinePlacementVerdict = DecodedValue<typeof machineVerdict>
 
 export const placementExplanationSchema = object({

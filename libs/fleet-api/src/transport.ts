@@ -1,4 +1,4 @@
-/** The port between the client and HTTP. Node, browsers and in-process handlers each implement it. */
+/** The HTTP transport interface of the API client. Node, browsers and in-process handlers each implement it. */
 
 export type FleetRequest = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH'

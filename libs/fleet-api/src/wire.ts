@@ -121,10 +121,7 @@ type Encoder = (value: unknown) => unknown
 
 const unchanged: Encoder = (value) => value
 
-/**
- * Builds a schema's encoder once, instead of inspecting the schema for each list item. It is never called with
- * `undefined`.
- */
+/** Builds a schema's encoder once, not for each list item. The encoder is never called with `undefined`. */
 function encoderOf({ toWire, wrapped, default: fallback, item }: Encodable): Encoder {
   if (toWire !== undefined) return toWire as Encoder
   const inner = wrapped ?? item

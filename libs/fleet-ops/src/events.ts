@@ -86,10 +86,7 @@ export type StopEvent =
   /** A stop was requested. `targetState` is absent if a one-time stop command is used and the target state stays. */
   | UnitEvent<'stop-requested', { targetState?: TargetState }>
   | UnitEvent<'already-stopped'>
-  /**
-   * `inactive`: the unit is not loaded. `no-orders`: it runs without being launched, and an original fleetd cannot stop
-   * that.
-   */
+  /** `inactive`: the unit is not loaded. `no-orders`: it runs unlaunched, which an original fleetd cannot stop. */
   | UnitEvent<'stop-refused', { why: 'inactive' | 'no-orders' }>
   | UnitEvent<'request-failed', { error: unknown }>
   /** All requests are sent; the wait for these units begins. */

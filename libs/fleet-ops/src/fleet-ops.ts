@@ -44,10 +44,7 @@ export type CallOptions = {
   readonly onEvent?: ((event: FleetOpsEvent) => void) | undefined
 }
 
-/**
- * What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. A function: it returns
- * true.
- */
+/** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
 export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
 
 /** A name without a type suffix gets `.service`. Methods reject with FleetOpsError, or with FleetApiError from the client. */

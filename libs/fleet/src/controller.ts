@@ -41,16 +41,13 @@ export type FleetConfig = {
    * only its own cordon, and it serves only its own logs.
    */
   readonly isAgent?: boolean | undefined
-  /** `slice`: this machine follows only its own units, never leads, and offers no watch. Default `cluster`. */
+  /** `slice`: this machine watches only its own units, never leads, and serves no `watch`. Default `cluster`. */
   readonly agentView?: 'cluster' | 'slice' | undefined
   /** Page size of the API's lists, 1 to 65,535. Default 100. */
   readonly tokenLimit?: number | undefined
   /** Limits how many units move after several machines are lost at once; `off` disables the limit. */
   readonly brake?: RescheduleBrakePolicy | 'off' | undefined
-  /**
-   * Whether fleetd stops all units when it exits. By default they keep running, so that a restart of fleetd disturbs
-   * nothing.
-   */
+  /** Whether fleetd stops all units when it exits. By default they keep running through a restart of fleetd. */
   readonly drainOnStop?: boolean | undefined
 }
 

@@ -48,10 +48,7 @@ export type FleetOptions = Pick<ApiOptions, 'certificates' | 'store' | 'audit' |
   readonly policy?: Policy | undefined
   /** Storage for the checkpoint, which must survive a crash of the process. Default: memory only. */
   readonly records?: CheckpointStorage | undefined
-  /**
-   * Called at shutdown. If it resolves to `true`, the machine key stays for 20 s so that fleetd can restart. Default:
-   * `false`.
-   */
+  /** Called at shutdown. If it resolves to `true`, the machine key stays 20 s for a restart. Default `false`. */
   readonly isRestarting?: (() => Promise<boolean>) | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
@@ -139,10 +136,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createSystemdStateCache(units, clock, runtimeCacheMaxAgeMs)
-  /**
-   * Lists the loaded units, retrying until systemd answers. With `agent_view = slice`, an omitted one would be
-   * unloaded.
-   */
+  /** Lists the loaded units, retrying until systemd answers: `agent_view = slice` would unload an omitted one. */
   const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
     for (;;) {
       const runtimes = await runtimeCache.list().catch(events.agentFailed)

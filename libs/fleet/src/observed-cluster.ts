@@ -37,11 +37,11 @@ export type ObservedClusterOptions = {
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
   /** How long a write by this process may be missing from the view before the watch is restarted. */
   readonly stallTimeoutMs: number
-  /** If given, the view has only this machine's slice: these units, and those in the leader's assignment. */
+  /** If given, the view has only these units and those that the engine leader lists for this machine. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
 }
 
-/** A larger update yields to the event loop while it is read. */
+/** A registry update with more changed keys than this is decoded in steps that yield to the event loop. */
 const readAtOnceMax = 128
 
 export function createObservedCluster(options: ObservedClusterOptions) {
@@ -172,13 +172,12 @@ export function createObservedCluster(options: ObservedClusterOptions) {
      */
     wrote(revision: Revision): void {
       if (loadedUnits !== undefined || (followedTo !== undefined && followedTo >= revision)) return
-      // Track the oldest undelivered write. During a burst the newest one is always in flight, even with a healthy
-      // watch.
+      // Track the oldest write that the watch has not delivered: in a burst the newest is always in flight.
       unseen ??= { revision, sinceMs: clock.monotonicMs() }
     },
     /** Monotonic time of the last update from the watch. */
-    // A slice's watch is silent while nothing changes, and does not see this machine's writes. `followMachineKeys` has its
-    // own periodic resync.
+    // With `agent_view = slice` the watch is silent while nothing changes, and does not see this machine's
+    // writes. `followMachineKeys` has its own periodic resync.
     heardAtMs: (): number => (loadedUnits === undefined ? heardAtMs : clock.monotonicMs()),
     /** Watches the registry until the signal fires. */
     async run(signal: AbortSignal): Promise<void> {

@@ -46,7 +46,7 @@ export type ConnectionContext = {
   isClosing: boolean
 }
 
-/** A head up to this size takes the fast path. A longer one is scanned line by line. */
+/** The request line and headers are parsed in one pass up to this size; longer ones are scanned line by line. */
 const firstLookBytes = 2048
 /** Buffered output is flushed when it exceeds this size. */
 const outputBytesMax = 64 * 1024
@@ -65,10 +65,7 @@ const uncountedHeadBytes = 16 * 1024
 const lingerMs = 2000
 const lingerBytesMax = 64 * 1024 * 1024
 
-/**
- * The timeout that is running. `ahead`: reading is paused because of pipelined input, so a disconnect would go
- * unnoticed.
- */
+/** Which timeout is running on a connection. `ahead`: reading is paused because of too much pipelined input. */
 type Phase = 'none' | 'head' | 'body' | 'ahead' | 'stall' | 'linger'
 
 /** A request whose head is parsed and whose body is incomplete. */
@@ -175,7 +172,7 @@ export class Connection implements EvictableConnection {
     if (!this.#isAdvancing) this.#holdInput()
   }
 
-  /** Reports to the memory budget how much input this connection holds. */
+  /** Counts this connection's buffered input against the memory limit that all connections of the process share. */
   #holdInput(): void {
     const heldBytes = (this.#input?.length ?? 0) + (this.#incoming?.body.heldBytes ?? 0) + this.#heldHeadBytes
     const { incoming } = this.#context.capacity
@@ -239,10 +236,7 @@ export class Connection implements EvictableConnection {
     this.#settle()
   }
 
-  /**
-   * After parsing stops: flushes output, updates the memory budget, and closes the connection or starts the next
-   * timeout.
-   */
+  /** After parsing: flushes output, accounts for buffered input, then closes the connection or starts a timeout. */
   #settle(): void {
     if (this.#output !== '') this.#flush()
     if (this.#from === this.#to) this.#dropInput()
@@ -483,8 +477,8 @@ export class Connection implements EvictableConnection {
   }
 
   /**
-   * Starts backpressure if the write buffer is too full. @param written bytes that other connections may be sending
-   * too; the budget counts them once
+   * If the write buffer is too full, starts the stall timeout and counts it against the process's memory limit.
+   * @param written a buffer that other connections may be sending too, which is counted only once
    */
   #checkBackpressure(written?: Uint8Array): void {
     const { writeHighWaterBytes, stallTimeoutMs } = this.#context.limits
@@ -509,8 +503,7 @@ export class Connection implements EvictableConnection {
   #onDrain(): void {
     this.#isBlocked = false
     this.#stopWaiting()
-    // The client is reading, so remove it from the output memory budget. If it stalls again, it is the last to be
-    // evicted.
+    // The client is reading again, so its unsent output no longer counts against the process's memory limit.
     this.#leaveOutput()
     this.#writePieces()
     if (this.#isBlocked) return

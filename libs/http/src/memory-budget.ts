@@ -2,10 +2,7 @@
 
 /** A connection or request that holds memory for a client. */
 export type MemoryBudgetConsumer = {
-  /**
-   * Called when the budget is exceeded: frees this client's buffers, disconnecting it if needed. It is already
-   * untracked.
-   */
+  /** Frees this client's buffers, disconnecting it if needed. Called when all clients exceed the memory limit. */
   evict(): void
 }
 

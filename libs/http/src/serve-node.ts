@@ -186,8 +186,8 @@ async function answer(
   }
   try {
     await respond(response, incoming, outgoing)
-    // A streamed response has backpressure. A complete one stays buffered, so it counts against the budget and gets a
-    // stall timeout.
+    // A response that is written but unsent stays in memory, so it counts against the process's memory limit, and
+    // times out if the client stops reading.
     if (!outgoing.writableEnded || outgoing.writableFinished) return
     capacity.outgoing.hold(unread, outgoing.writableLength)
     incoming.socket.setTimeout(limits.stallTimeoutMs)

@@ -81,7 +81,7 @@ export async function bootstrap(
   // This member was removed during its start, and is about to shut down. Registering again would prevent every other
   // member from starting.
   if (isRemovedMember(store, memberId)) return
-  // Listed members that are not in Raft's configuration belong to the cluster that this data came from.
+  // Stored member records that Raft's configuration lacks are left over from the cluster that this data came from.
   const others = readMembers(store).filter(({ id }) => id !== memberId && !replica.members.includes(id))
   if (others.length > 0) {
     const ids = others.map(({ id }) => id)

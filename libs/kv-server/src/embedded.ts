@@ -205,7 +205,7 @@ function createKeyAccess(replica: Replica) {
     return found === 'directory' ? undefined : found
   }
 
-  /** Proposes a command. `found` is read in the same turn in which the command is applied. */
+  /** Proposes a command to Raft. The result includes the key's entry (`found`) right after the command is applied. */
   const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
     new Promise((resolve, reject) => {
       replica.propose(

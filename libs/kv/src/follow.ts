@@ -62,8 +62,7 @@ export async function* follow(
   let outageSinceMs: number | undefined
   let failures = 0
   /**
-   * Set after a compaction. The store's history may be shorter than a full read, so the watch then starts before the
-   * read.
+   * Set once a watch has failed as compacted. The watch then starts before the listing, which may outlast the history.
    */
   let hasCompacted = false
 

@@ -56,9 +56,7 @@ export class IpBatchRunner implements AsyncDisposable {
     return this.#named.has(device)
   }
 
-  /**
-   * Restarts the processes to clear their index caches. Call it when a device that they know was created or deleted.
-   */
+  /** Restarts `ip -batch` and `bridge -batch`, whose cached interface indexes go stale when a device is recreated. */
   forgetDevices(): void {
     this.#named.clear()
     this.#programs.ip.stop()
@@ -81,7 +79,7 @@ export class IpBatchRunner implements AsyncDisposable {
       const failed = (await Promise.all(tried.map((run) => this.#run(run)))).flat()
       failures.push(...failed)
       for (const { command } of failed) if (command.kind === 'add-link') lost.add(command.link.name)
-      // Only a deletion makes the cache stale; a new name is looked up at its first use.
+      // Only deleting a device makes the interface index cache of `ip -batch` stale; new names are looked up on use.
       if (runs.some((run) => run.some(({ kind }) => kind === 'delete-link'))) this.forgetDevices()
     }
     return failures
@@ -137,7 +135,7 @@ export class IpBatchRunner implements AsyncDisposable {
       const failure = parseCommandFailure(culprit, outcome.stderrTail)
       if (failure === undefined) continue
       failures.push(failure)
-      // Fail all commands with the same cause at once, instead of restarting the process for each.
+      // Fail all remaining commands that would hit the same error, instead of restarting `ip -batch` for each.
       const alike = rest.filter((command) => sharesFate(command, failure))
       failures.push(...alike.map((command) => ({ ...failure, command })))
       rest = rest.filter((command) => !sharesFate(command, failure))

@@ -51,7 +51,7 @@ class SystemKernel implements Kernel {
   #busy = false
   #heard: string[] = []
   #known: NetworkStateCache | undefined
-  /** The last cached state, kept after an outside change to decide which events are relevant. */
+  /** The last cached kernel state. It outlives invalidation, to decide which `ip monitor` events are relevant. */
   #before: NetworkStateCache | undefined
   #devicesChanged = false
   #monitor: AsyncDisposable | undefined

@@ -79,9 +79,8 @@ function* buildChains(certificate: Certificate, options: CheckOptions): Generato
       if (!hasIssuerName(last, candidate)) continue
       if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
       if (signaturesLeft-- <= 0) return
-      // A certificate with a refused signature algorithm is chained unverified, so that `checkChain` reports the
-      // algorithm
-      // instead of "unknown authority".
+      // Chain a certificate with a refused signature algorithm unverified, so that `checkChain` reports
+      // the algorithm instead of "unknown authority".
       if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
       yield* extend([...chain, candidate], candidate)
     }

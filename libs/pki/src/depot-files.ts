@@ -12,7 +12,7 @@ import { PkiError } from './errors.ts'
  */
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
 
-/** Selects the mode of a file. */
+/** The kind of a CA file, which selects its permission bits. */
 export type FileModeClass = keyof typeof modes
 
 export class DepotFiles {

@@ -146,8 +146,7 @@ export class Depot {
     const journal = await this.#journal()
     if (revokedIn(journal).has(old.serial))
       throw new PkiError('pki/not-allowed', `${name} was revoked`, { hint: 'make a new key and request for it' })
-    // A certificate from etcd-ca is not in the journal. Record it before its file is overwritten, so that it can still
-    // be revoked.
+    // Record a certificate from etcd-ca in the journal before overwriting it, so that it stays revocable.
     const isKnown = journal.some(({ kind, serial }) => kind === 'issued' && serial === old.serial)
     await this.#record([...(isKnown ? [] : [issued(name, old)]), issued(name, certificate)])
     await this.#files.overwrite(filesOf(name).certificate, certificate.pem)

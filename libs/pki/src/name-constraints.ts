@@ -66,10 +66,7 @@ function decodeSubtree(value: asn1.Asn1): string | undefined {
   return `${address}/${bits.replaceAll('0', '').length}`
 }
 
-/**
- * Whether a CA with these constraints may issue a certificate for this name. A name type without constraints is
- * unrestricted.
- */
+/** Whether a CA with these constraints may issue for this name. A name type without constraints is unrestricted. */
 export function allowsName({ permitted, excluded }: NameConstraints, { kind, value }: AlternativeName): boolean {
   if (kind !== 'dns' && kind !== 'ip') return true
   const ofKind = (limits: readonly string[]): readonly string[] =>

@@ -25,10 +25,7 @@ export const roleUri = (role: CertificateRole, holder: string): AlternativeName 
 /** Whether an alternative name is a role URI. */
 const isRoleUri = ({ kind, value }: AlternativeName): boolean => kind === 'uri' && /^cluster:/i.test(value)
 
-/**
- * The role in a certificate, and the machine ID or user name that holds it. Validate the certificate before you rely on
- * this.
- */
+/** The role in a certificate, and the machine ID or user that holds it. Validate the certificate first. */
 export function readCertificateRole(
   certificate: Certificate,
 ): { readonly role: CertificateRole; readonly holder: string } | undefined {

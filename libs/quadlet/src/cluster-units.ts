@@ -33,9 +33,7 @@ export type TranslatedQuadletSet = {
 
 const placeOf = ({ name }: QuadletFileSet): string => `/var/lib/fleet/files/${name}`
 
-/**
- * Translates a set and lists the local files that the caller must read. The services work with podman 4.3 (Debian 12).
- */
+/** Translates Quadlet files for podman 4.3 (Debian 12), and lists the local files that the caller must read. */
 export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const place = placeOf(set)
   const fromFolder = (path: string): string => path.slice(place.length + 1)
@@ -64,7 +62,7 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   }
 }
 
-/** All services, or `only` with its dependencies, each ordered after its volumes, networks, images and pod. */
+/** All services, or the file `only` and its dependencies, ordered after their volumes, networks, images and pod. */
 function inDependencyOrder(all: readonly QuadletService[], only: string | undefined): readonly QuadletService[] {
   const byName = new Map(all.map((service) => [service.name, service]))
   const ordered = new Set<QuadletService>()
@@ -121,7 +119,7 @@ export function buildClusterUnits(
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
   const all = [
     ...problems,
-    // Skip this after an error: a refused file has no service, and would be reported as removed.
+    // Compare with the cluster's units only without errors: a refused file would be reported as removed.
     ...(problems.some(isError)
       ? []
       : checkAgainstClusterUnits(cluster, set.only === undefined ? set.name : undefined, services)),
@@ -180,8 +178,7 @@ function colocate(
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
   const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
-  // When a single file is started, the unit that ships its local files is destroyed with it, so it is no `MachineOf=`
-  // target.
+  // The unit that ships a single Quadlet's local files is destroyed with it, so it is no `MachineOf=` target.
   const free = units
     .filter(({ path }) => only === undefined || path !== undefined)
     .filter((unit) => !shared.includes(unit) || unitOptionValue(cluster.get(unit.name), 'Global') !== 'true')

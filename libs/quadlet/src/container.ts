@@ -228,5 +228,5 @@ function pod(unit: Quadlet): readonly string[] {
   return found === undefined ? [] : ['--pod', found.type.resource(found)]
 }
 
-/** Whether the pod starts the container with it. */
+/** Whether the container is started together with its pod: `StartWithPod=`, true by default. */
 export const startsWithPod = (unit: Quadlet): boolean => !hasKey(unit, 'StartWithPod') || isTrue(unit, 'StartWithPod')

@@ -10,7 +10,7 @@ export type QuadletErrorKind =
   /** Two keys that exclude each other. */
   | 'conflicting-keys'
   | 'bad-value'
-  /** A referenced file is not in the set. */
+  /** A referenced Quadlet file is not among those being translated. */
   | 'missing-file'
   /** A Quadlet file that this one references has an error, and so has no service. */
   | 'refused-file'

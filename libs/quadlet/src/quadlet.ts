@@ -41,9 +41,9 @@ export type Quadlet = {
   readonly own: Section
   /** Keyed by position and message, to remove duplicates: a value may be read once for each command of the service. */
   readonly problems: Map<string, QuadletProblem>
-  /** Files whose services must be on the same machine, and where each is named. */
+  /** The Quadlet files that this one references, each with the referring key or line. They must share a machine. */
   readonly needs: Map<Quadlet, string | Line>
-  /** All files of the set, by name. */
+  /** All Quadlet files that are translated together, by file name. */
   readonly all: ReadonlyMap<string, Quadlet>
   readonly options: TranslateOptions
 }

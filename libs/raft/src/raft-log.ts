@@ -12,7 +12,7 @@ import type { Snapshot } from './snapshot.ts'
 type PendingWrite = {
   /** The sequence number of the `Ready` batch that contained this write. */
   readonly number: number
-  /** The last index of this write that has not been overwritten since. */
+  /** The last log index in this disk write, lowered if a new leader's entries have truncated the log since. */
   upTo: number
   /** The tick at which this write was given to the caller or, if later, at which the previous write finished. */
   tick: number

@@ -100,7 +100,7 @@ export class Raft {
   #handedHardState: HardState
   /** A snapshot that came from a leader and is not installed yet; `readyNumber` is 0 until a `Ready` carries it. */
   #installing: { readonly snapshot: Snapshot; readyNumber: number } | undefined
-  /** The number of the `Ready` with this candidate's vote for itself. The vote counts only once that is durable. */
+  /** The `Ready` batch that persists this candidate's vote for itself. The vote counts only once it is durable. */
   #ownVoteNumber = 0
 
   /**

@@ -68,8 +68,8 @@ export type SnapshotMetadata = {
   /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined
   /**
-   * The cluster's unique ID (incarnation.ts). Null: no command was applied yet. Absent: only `--force-new-cluster`
-   * assigns one.
+   * Tells apart clusters that were founded with the same cluster ID (incarnation.ts). Null until the first command is
+   * applied. If absent, the cluster gets one only through `--force-new-cluster`.
    */
   readonly incarnation?: string | null | undefined
 }

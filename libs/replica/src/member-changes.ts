@@ -46,9 +46,7 @@ export type TicketedChange = {
   readonly isForced?: boolean | undefined
 }
 
-/**
- * Raft's kind for each change. That of `force` is never applied, because Raft starts from the configuration after it.
- */
+/** The Raft ConfChange type for each request. The one for `--force-new-cluster` is unused: Raft starts after it. */
 const usualEffects = { add: 'add-learner', update: 'update', remove: 'remove', force: 'update' } as const
 const effectOf = (change: LoggedMembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]

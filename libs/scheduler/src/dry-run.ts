@@ -69,9 +69,8 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
     const entry = units.byName(name)
     if (entry !== undefined) restore(model, entry, machine)
   }
-  // Also restore the queue of units whose placement must be checked. Units that were rolled back onto a lost machine
-  // stay
-  // queued, because they must leave it.
+  // Also restore the queue of units whose placement must be checked. Units that were rolled back onto a
+  // lost machine stay queued, because they must leave it.
   const stranded = [...review.members].filter(
     ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
   )

@@ -78,10 +78,7 @@ export function* createPlannerYielding(
 function plannerOn(model: ClusterModel, policy: Policy): Planner {
   const { machines, units, stored } = model
   let isReviewQueuePruned = true
-  /**
-   * Pruning the queue of units to check is deferred until the next change: a planner that is only queried never needs
-   * it.
-   */
+  /** Prune the queue of units to check only at the next change: a planner that is only queried never needs it. */
   const pruneOnce = (): void => {
     if (!isReviewQueuePruned) pruneReviewQueue(model)
     isReviewQueuePruned = true

@@ -26,7 +26,7 @@ import {
 export type AllocationPolicy = {
   /** The maximum number of attempts; absent if the caller enforces a deadline instead. */
   readonly attemptsMax?: number | undefined
-  /** Whether to list again after a create, and give way to an older lease that overlaps. */
+  /** Whether to list the leases again after creating one, and give it up if an older lease overlaps it. */
   readonly confirms: boolean
   /** Whether to delete this machine's obsolete leases before it has a new one. */
   readonly deletesFirst: boolean
@@ -62,10 +62,7 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
   | { readonly kind: 'list' }
   /** Delete this key if it is as it was listed. Answer: `done` or `conflict`. */
   | { readonly kind: 'delete'; readonly lease: Listed; readonly reason: string }
-  /**
-   * Write this machine's attributes to the key if it is unchanged since the list. Without `ttlSeconds` it stays a
-   * reservation.
-   */
+  /** Write this machine's lease if its key is unchanged since the listing. Without `ttlSeconds` it never expires. */
   | {
       readonly kind: 'adopt'
       readonly lease: Listed
@@ -104,7 +101,7 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
   readonly step: AllocationStep<Listed>
   readonly applicant: SubnetRequest
   readonly policy: AllocationPolicy
-  /** The steps that follow if this one succeeds. */
+  /** The allocation steps (store operations) that follow if the current `step` succeeds. */
   readonly following: readonly AllocationStep<Listed>[]
   /** Deletions of obsolete leases, deferred until there is a new one. */
   readonly obsolete: readonly AllocationStep<Listed>[]
@@ -143,7 +140,7 @@ export function continueAllocation<Listed extends ListedLease>(
         : confirm(allocation, unconfirmed, listing, random),
     )
     .with({ step: { kind: 'delete' }, answer: { kind: 'conflict' } }, ({ step: { lease }, answer: { isGone } }) => {
-      // A key that is already gone counts as deleted. Once there is a new lease, a failed cleanup does not matter.
+      // A lease key that is already gone counts as deleted. With a new lease, an undeleted old one does not matter.
       if (isGone === true || !policy.deletesFirst) return follow(allocation)
       return again(allocation, `${lease.key} changed before it was deleted`, random)
     })
@@ -178,7 +175,7 @@ function decide<Listed extends ListedLease>(
   return { ...allocation, step: last, obsolete: deletions }
 }
 
-/** The lease is acquired: delete the obsolete ones, then finish. */
+/** Continues an allocation that has acquired its subnet: deletes this machine's obsolete leases, then finishes. */
 const settled = <Listed extends ListedLease>(
   allocation: Allocation<Listed>,
   end: AllocationStep<Listed>,

@@ -96,10 +96,7 @@ function parseDotted(text: string): Ip4 | undefined {
 /** Formats an IPv4 address in dotted decimal. */
 export const formatIp4 = (ip: Ip4): string => [24, 16, 8, 0].map((shift) => (ip >>> shift) & 255).join('.')
 
-/**
- * Parses an IPv6 address, which may end in dotted decimal. Returns `undefined` for other text, including an IPv4
- * address.
- */
+/** Parses an IPv6 address, which may end in dotted decimal; `undefined` for other text, including IPv4. */
 export function parseIp6(text: string): Ip6 | undefined {
   const tail = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(text)
   if (tail !== null) {

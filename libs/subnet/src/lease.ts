@@ -116,10 +116,7 @@ export function parseLeaseAttributes(text: string): LeaseAttributes | undefined 
   return plainAttributes(text, value) ?? spelledAttributes(text)
 }
 
-/**
- * A fast path, ten times as fast, for the usual form: exact field names, no duplicates, no escapes. `undefined` for any
- * other value.
- */
+/** Parses a lease value ten times as fast if it has exact field names, no duplicates or escapes; else `undefined`. */
 function plainAttributes(text: string, value: JsonObject): LeaseAttributes | undefined {
   const names = Object.keys(value)
   if (text.includes('\\') || names.some((name) => !isPlainName(text, name))) return undefined

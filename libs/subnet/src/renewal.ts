@@ -14,8 +14,8 @@ export const leaseExpiryMs = (sentMs: number, ttlSeconds: number = leaseTtlSecon
   sentMs + ttlSeconds * 1_000
 
 /**
- * The delay until the next renewal: the time until the margin begins, shortened at random by up to `renewalJitterFraction`. 0
- * if it is due.
+ * The delay until `marginSeconds` before the lease expires, shortened at random by up to `renewalJitterFraction`.
+ * 0 if the renewal is due.
  * @param endMs when the lease expires
  * @param marginSeconds how long before expiry to renew; default one hour
  */

@@ -38,8 +38,7 @@ export function openJournalWriter(directory: string, unit: string, sizeBytesMax 
     write: (entry) => {
       const line = Buffer.from(`${JSON.stringify(entry)}\n`)
       if (size > 0 && size + line.length > sizeBytesMax) {
-        // Close the old descriptor last. If rename or open fails, later writes must not go to a closed, possibly reused
-        // number.
+        // Close the old descriptor last: if the rotation fails, later writes must not go to a closed or reused one.
         const full = descriptor
         renameSync(current, join(folder, 'previous'))
         descriptor = openSync(current, 'a', 0o600)

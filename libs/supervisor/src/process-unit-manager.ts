@@ -69,7 +69,7 @@ export interface ProcessUnitManager extends UnitManager {
   reloadUnit(name: string): Promise<void>
 }
 
-/** How long a supervisor may take until it answers. */
+/** How long to wait for the supervisor process to answer. */
 const supervisorTimeoutMs = 10_000
 
 /** The size at which the supervisor's own log is truncated. */
@@ -265,8 +265,7 @@ async function openConnection(options: OpenOptions & ConnectionEvents): Promise<
         { hint: `see ${logPath(directory)}: ${lastLine(logPath(directory))}` },
       )
     }
-    // A new supervisor exits with 0 if another holds the directory lock. The holder may be about to exit, so spawn
-    // again.
+    // A spawned supervisor exits with 0 if another holds the directory lock. That one may be exiting, so retry.
     if (supervisor === undefined || supervisor.exitCode === 0) {
       supervisor = startSupervisor(directory, supervisorCommand, (why) => {
         failure = why

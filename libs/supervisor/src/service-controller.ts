@@ -40,7 +40,7 @@ export function createServiceController(context: ServiceContext): ServiceControl
     },
     say: log.say,
     onChange: changed,
-    // Deferred, because this is called in the middle of a state machine step.
+    // Restart on the next tick: `onRestartDue` is called in the middle of a step of the service's state machine.
     onRestartDue: () => setImmediate(restart),
   })
   const state = (): ServiceState => processes.kept().state

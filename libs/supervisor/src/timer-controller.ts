@@ -10,7 +10,7 @@ import { type ControllerContext, msSinceBoot, newInvocationId, type UnitControll
 export type TimerController = UnitController & {
   /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
   readonly unitEnded: (unit: string) => void
-  /** Arms the timer after all units are adopted, because the next elapse may depend on their timestamps. */
+  /** Arms the timer once a restarted supervisor has restored all units, whose timestamps decide the next elapse. */
   readonly resume: () => void
 }
 
@@ -38,7 +38,7 @@ export function createTimerController(context: TimerContext): TimerController {
   const activeState = (): string =>
     state.subState === 'dead' ? 'inactive' : state.subState === 'failed' ? 'failed' : 'active'
 
-  /** Sets the alarm for the next elapse. */
+  /** Schedules a wake-up for the time at which the timer unit next elapses. */
   function wait(): void {
     clearTimeout(alarm)
     if (timer === undefined) return

@@ -210,7 +210,7 @@ const createUnitFencer = ({ jobs, unitOf, activeStateOf }: Pick<UnitTable, 'jobs
     },
     kill: (name, { containers }) => {
       const { run } = unitOf(name)
-      // Stop it directly, because its stop job may still be waiting for other units.
+      // Stop the fenced unit directly, because its queued stop job may still be waiting for other units.
       run.stop()
       if ('killAll' in run) run.killAll()
       for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
@@ -234,7 +234,7 @@ function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { dir
   try {
     writeSavedState(directory, name, { ...initialSavedState, ...run.savedState(), leftInactiveMs, enteredInactiveMs })
   } catch (error) {
-    // The unit keeps running. The state file matters only if this supervisor is killed.
+    // Only log the failed write: the state file matters only if this supervisor is killed.
     log.error('state of a unit cannot be written', { unit: name, error })
   }
 }

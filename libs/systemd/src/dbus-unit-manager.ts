@@ -85,7 +85,7 @@ export async function openDbusUnitManager({
   const watch = createUnitWatch({
     connection,
     ownerOf,
-    // While disconnected, skip this: all units are announced after the reconnect.
+    // Report no unit changes while D-Bus is disconnected: all units are reported after the reconnect.
     announce: (name) => {
       if (systemd.isUp()) hub.announce([name])
     },

@@ -105,10 +105,7 @@ export function parseJournalLine(line: string, unit: string): JournalEntry | und
 
 const journalLine = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.pipe(v.unknown(), v.transform(textOf))))
 
-/**
- * Decodes a journal field. It is a string, a byte array (binary or control characters), or an array of those if
- * repeated.
- */
+/** Decodes a journal field: a string, a byte array (binary data), or an array of those for a repeated field. */
 function textOf(field: unknown): string | undefined {
   if (typeof field === 'string') return field
   if (!Array.isArray(field)) return undefined

@@ -31,7 +31,7 @@ export async function stopOrphanedContainers(
   }
   const end = async (unit: string): Promise<void> => {
     for (let tries = 1; tries <= triesMax && !signal.aborted; tries += 1) {
-      // The unit may have started here again meanwhile.
+      // Check before each try: the unit may have been started on this machine again, and its containers must then stay.
       const client = clientOf(unit)
       if (client === undefined) return
       if ((await run(['/bin/sh', '-c', containerStopScript(client, unit)])) === undefined) {

@@ -83,10 +83,7 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
     bus = connection
   }
 
-  /**
-   * Starts reconnecting. A connection that `connect` is still setting up is ignored, because its pending call fails
-   * instead.
-   */
+  /** Starts reconnecting to D-Bus. Ignores a connection that `connect` is still setting up, which fails by itself. */
   function onConnectionLost(connection: BusConnection, reason: string): void {
     if (bus === undefined || bus !== connection) return
     bus = undefined

@@ -112,7 +112,7 @@ export function createFailureDetailReader(connection: () => BusConnection): (uni
     if (typeof name !== 'string') return undefined
     const [other] = await listUnits(connection(), [name])
     if (other?.loadState !== 'loaded') return triggerNotLoadedMessage(name)
-    // The service's state is not checked, because it may have stopped since the job failed.
+    // Assume that the socket failed because its service was active; the service may have stopped since.
     return unitTypeOf(unit.name) === 'socket' ? serviceAlreadyActiveMessage(name) : undefined
   }
 

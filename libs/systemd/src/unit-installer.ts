@@ -128,7 +128,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
     const read = [...unread]
     const wasStale = isStale
     if (wasStale) {
-      // Cleared before the call, so that a `load` during the reload marks it stale again.
+      // Clear the flag before the daemon-reload, so that a unit file written during it causes another one.
       isStale = false
       try {
         await call({ what: 'daemon-reload', member: 'Reload', timeoutMs: callTimeoutMs * 4 })

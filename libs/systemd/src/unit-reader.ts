@@ -21,15 +21,12 @@ export type UnitReaderOptions = {
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
   /** Records a job that was found on a unit. */
   readonly queued: (name: string, kind: JobKind, path: unknown) => void
-  /** Fetches the details of a unit that was read, then publishes it. */
+  /** Fetches a unit's failure details from systemd, then publishes its state to listeners. */
   readonly settle: (unit: WatchedUnit) => void
   readonly publish: (unit: WatchedUnit) => void
 }
 
-/**
- * A unit's listed state, with its signal count and job at the time of the request. If those changed, the listing is
- * stale.
- */
+/** A `ListUnitsByNames` row, plus the unit's signal count and job when requested; if those change, it is stale. */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
 export function createUnitReader(options: UnitReaderOptions) {

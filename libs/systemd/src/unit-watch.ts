@@ -44,7 +44,7 @@ export type UnitWatchOptions = {
   readonly onFailure: (name: string, error: unknown) => void
 }
 
-/** How many `JobRemoved` signals are buffered that arrived before the reply that names their job. */
+/** The limit of buffered `JobRemoved` signals, which can arrive before the D-Bus reply that names their job. */
 const earlyEndsMax = 256
 
 export function createUnitWatch({ connection, ownerOf, announce, onFailure }: UnitWatchOptions): UnitWatch {
@@ -86,7 +86,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
     settle(unit)
   }
 
-  /** Processes a unit's changes, one pass at a time. Signals that arrive during a pass cause another pass. */
+  /** Fetches a changed unit's failure details and publishes its state; repeats if a signal arrived meanwhile. */
   function settle(unit: WatchedUnit): void {
     unit.isDirty = true
     if (busy.has(unit)) return
@@ -98,7 +98,7 @@ export function createUnitWatch({ connection, ownerOf, announce, onFailure }: Un
           publish(unit)
         }
       } catch (error) {
-        // The next `add` reads the unit again.
+        // Reading the unit's details failed. Forget its D-Bus `Ref`, so that the next `add` reads it in full.
         unit.heldBy = undefined
         onFailure(unit.name, error)
       } finally {

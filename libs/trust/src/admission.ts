@@ -64,10 +64,7 @@ export async function admitMachine(
   )
 }
 
-/**
- * Ties a join token to a machine ID: a hash of the ID and all its keys so far. A new key changes it, which ends the
- * token.
- */
+/** A hash of a machine ID and all its keys so far. A join token is bound to it, so a new key voids the token. */
 export function hashMachineKeyHistory(machine: string, keyIds: readonly string[]): string | undefined {
   if (keyIds.length === 0) return undefined
   const text = [machine, ...new Set(keyIds.toSorted())].join()

@@ -24,17 +24,14 @@ export type AgentAuthorizerOptions = {
 /** Returns the rule that denies a request, or undefined to allow it. `valueAt` reads the store. */
 type Authorize = (request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined
 
-/**
- * Creates the store's per-client authorization hook (`gate` of `@cluster/kv-server`). It returns undefined for
- * non-agents.
- */
+/** Creates the store's authorization hook (`gate` of `@cluster/kv-server`), which restricts only agents. */
 export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, clock, audit }: AgentAuthorizerOptions) {
   const fleet = byteStringOf(fleetPrefix)
   const quota = createAgentStorageQuota()
   return ({ peer, method }: { readonly peer: HttpPeer; readonly method: string }): Authorize | undefined => {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
     const { role, addresses = [] } = peer.certificate
-    // Use the same parser as the other machines: the JSON may repeat the address field, or spell its name in another case.
+    // Parse flannel's lease as its readers do: the JSON may repeat the address field, or vary its case.
     const isOwnLease = (value: string): boolean => {
       const lease = parseLeaseAttributes(decodeUtf8ByteString(value))
       return lease !== undefined && addresses.includes(formatIp4(lease.publicIp))

@@ -41,7 +41,7 @@ export type MachineCertificateReport = {
 
 /** The state of a CA rotation. */
 export type CaRotationStatus = {
-  /** `prepare`: machines add the new CA. `sign`: they get certificates from it. Then the old CA is removed. */
+  /** `prepare`: machines begin to trust the new CA. `sign`: it issues their certificates; the old CA then goes. */
   readonly step: 'prepare' | 'sign'
   /** The machines that have yet to complete this rotation step, as last saved by `recordPendingMachines`. */
   readonly pending: readonly string[]
@@ -200,8 +200,7 @@ async function importReports(texts: ReadonlyMap<string, string>, ledger: Certifi
     )
       continue
     if (!serials.has(certificate.serial)) {
-      // Accept only certificates of the CA that signs now, so that a stolen old CA key cannot add machines after a
-      // rotation.
+      // Accept only the signing CA's certificates, so a stolen old CA key cannot add machines after a rotation.
       if (!isIssuedBy(certificate, signer)) continue
       await ledger.add(certificate)
     }

@@ -71,7 +71,7 @@ export async function advanceCaRotation(
   await root.remove(`${old}.key`, `${old}.signs`, pendingMachinesFile)
 }
 
-/** Lists the machines that a rotation waits for. */
+/** The file that lists the machines which a CA rotation is waiting for. */
 export const pendingMachinesFile = 'awaited'
 
 const fileNameOf = (generation: number): string => (generation === 1 ? 'ca' : `ca-${generation}`)

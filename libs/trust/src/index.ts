@@ -36,7 +36,7 @@ export {
 export { applyTrustUpdate, type ParsedMachineCredentials, type TrustUpdate } from './machine-trust.ts'
 export { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
-// Ports and errors.
+// Storage interfaces, audit entries and errors.
 
 export type { TrustAuditEntry } from './audit.ts'
 export { TrustError, type TrustErrorCode } from './errors.ts'

@@ -1,4 +1,4 @@
-/** The ports through which this library reads and writes keys and certificates. `files.ts` implements them on disk. */
+/** The interfaces through which keys and certificates are stored. `files.ts` implements them on disk. */
 
 /** A flat directory. `create` throws `pki/exists`, and `read` throws `pki/not-found`. A `secret` is readable only by its owner. */
 export type StorageDirectory = {

@@ -1,4 +1,4 @@
-/** The storage ports on disk: a directory with the machine's key and credentials, and on one machine the cluster's CA. */
+/** Storage on disk: a directory with the machine's key and credentials, and on one machine the cluster's CA. */
 
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'

@@ -21,10 +21,7 @@ import type { MachineCredentialStorage } from './storage.ts'
  * Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within five seconds.
  */
 const busyIntervalMs = 1000
-/**
- * Loop interval on machines without the CA. A store update wakes them at once; otherwise only the expiry warning can
- * change.
- */
+/** Loop interval on machines without the CA. It only drives the expiry warning: store updates wake them at once. */
 const idleIntervalMs = 60_000
 
 export type TrustManagerOptions = {
@@ -134,8 +131,7 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
         for await (const update of follow(kv, keys.updates, { signal, clock, random, log })) {
           if (update.kind !== 'view') continue
           published = update.entries
-          // Publish this machine's certificates again after a watch resync: the store may have been restored from a
-          // backup.
+          // Publish this machine's certificates again after a resync: the store may be restored from a backup.
           if (update.resync) lastReport = ''
           if (update.resync || relevant.some((key) => update.changedKeys.has(key))) trigger.notify()
         }

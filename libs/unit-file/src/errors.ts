@@ -1,10 +1,7 @@
 /** The errors that this library throws for invalid calls. Problems in a unit file are returned as values instead. */
 import { ClusterError } from '@cluster/prelude'
 
-/**
- * `bad-name`: not a valid unit name. The others: the text that an edit would write would not parse back to the same
- * value.
- */
+/** `bad-name`: not a valid unit name. The other codes: an edit would not parse back to the same value. */
 export type UnitFileErrorCode =
   | 'unit-file/bad-name'
   | 'unit-file/bad-section'

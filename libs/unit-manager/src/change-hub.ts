@@ -5,7 +5,7 @@
 export type UnitChangeEmitter = {
   /** Adds names for every listener. */
   readonly announce: (names: Iterable<string>) => void
-  /** Yields the names announced after this call, in batches. Ends when a signal aborts or the hub closes. */
+  /** Yields batches of the unit names announced after this call. Ends when a signal aborts or on `close`. */
   readonly listen: (...signals: readonly (AbortSignal | undefined)[]) => AsyncIterable<ReadonlySet<string>>
   /** Ends all listeners. */
   readonly close: () => void

@@ -29,18 +29,12 @@ const makesContainer = new RegExp(
   `${anyClient}(?:${clientOption})*?(?:${gap}container)?${gap}(?:run|create)(?=${gap})`,
   'g',
 )
-/**
- * Matches `docker start -a web` and captures client and name. The container may have been created elsewhere, without a
- * label.
- */
+/** Matches `docker start -a web` and captures client and name. Such a container may lack our label. */
 const startsContainer = new RegExp(String.raw`${anyClient} start (?:-\S+ )*([^\s;'"]+)`, 'g')
 const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
 const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 
-/**
- * Adds commands to a unit file that pull its image and stop its containers. A unit without containers is returned
- * unchanged.
- */
+/** Adds commands to a unit file that pull its image and stop its containers. Other units stay unchanged. */
 export function withContainerCleanup(unit: string, text: string): string {
   const options = /docker|podman|nerdctl/.test(text) ? readOptions(text) : undefined
   if (options?.ok !== true) return text
@@ -93,7 +87,7 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
       const [file, end] = [`${restartPolicyRecordDirectory}/${label}`, containerStopScript(client, label)]
       const note = `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
       return [
-        // `ExecCondition=` runs before all of the unit's own commands.
+        // Stop leftover containers and record this boot in `ExecCondition=`, which runs before the unit's own commands.
         `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
         ...atEnd(`-+${shell(`${end} && rm -f ${file}`)}`),
       ]

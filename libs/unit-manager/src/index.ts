@@ -1,10 +1,10 @@
 /**
- * Run systemd units through a port. Two libraries implement it: `@cluster/systemd` asks systemd over D-Bus,
- * `@cluster/supervisor` runs units as plain processes. `createFakeSystemd` is a machine in memory for tests. All three
- * pass the suite in `@cluster/testing/contracts/unit-manager`.
+ * Run systemd units through the `UnitManager` interface. `@cluster/systemd` implements it over D-Bus, and
+ * `@cluster/supervisor` with plain processes. `createFakeSystemd` is an in-memory fake for tests. All three pass the
+ * suite in `@cluster/testing/contracts/unit-manager`.
  *
- * `load` a unit, `reload`, `start`; whenever `changes` names a unit, look with `list`. `diagnose` says why a unit is not
- * as it should be.
+ * `load` a unit, `reload`, `start`; whenever `changes` names a unit, read its state with `list`. `diagnose` explains
+ * why a unit failed or did not start.
  * @packageDocumentation
  */
 export { defaultUnitsDirectory } from './defaults.ts'
@@ -25,7 +25,7 @@ export type {
   UnitRuntimeState,
 } from './unit-manager.ts'
 
-// For packages that implement the port.
+// For packages that implement `UnitManager`.
 
 export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
 export {

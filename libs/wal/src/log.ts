@@ -72,10 +72,7 @@ export function addSegmentHeaderRecords(
   return buffer.finish(info.isRecycled ? zerosAfter(buffer.lengthBytes) : 0)
 }
 
-/**
- * In a recycled file, each write is followed by zeros through the next flush's header position, to mark the end of the
- * log.
- */
+/** A recycled segment holds stale data, so each write ends with this many zeros to mark the end of the log. */
 const zerosAfter = (end: number): number => alignToSector(end) + headerBytes - end
 
 /** Writes all bytes. A short write throws ENOSPC. */
@@ -193,8 +190,7 @@ export class DurableLog implements Log {
     if (leads && !isThere && this.#hasSnapshotAfter(snapshot.index)) return
     assert(isThere, `the snapshot ${snapshotPath} is there before its release`)
     this.#hasAppended = true
-    // If the log already contains the snapshot's entry, its snapshot record is optional, so purge old segments first to
-    // make room.
+    // If the log already reaches the snapshot's index, free old segments first, to make room on a full disk.
     if (leads) this.#purge(keepAfterIndex)
     if (!this.#fits(snapshotRecordBytes)) {
       try {
@@ -227,8 +223,7 @@ export class DurableLog implements Log {
   maintain(): boolean {
     this.#ensureUsable()
     const isMarkWaiting = this.#writeSyncedMark()
-    // Delay preallocating the next segment while an old one may be recycled, because zero-filling would double the
-    // writes.
+    // Do not preallocate the next segment yet if an old one may be reused: zero-filling would double the writes.
     const isDue = this.#older.length === 0 || this.#offset > this.#info.sizeBytes / 2
     if (this.#spare.isReady || !isDue || !this.#hasRoomForSpare()) return isMarkWaiting
     this.#fillSpare(0)
@@ -253,7 +248,7 @@ export class DurableLog implements Log {
     }
   }
 
-  /** Records the snapshot that recovery chose, for the case that the log does not match it. */
+  /** Writes a snapshot record at start-up if the log does not match the snapshot that recovery has chosen. */
   adopt(snapshot: SnapshotPosition): void {
     this.release(snapshot, 0)
     this.#hasAppended = false

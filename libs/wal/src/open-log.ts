@@ -310,7 +310,7 @@ function freeName(disk: Disk, path: string): string {
  * from the page cache but may not be on disk, and the kernel may already consider them clean.
  */
 function flushAgain(file: DiskFile, { walk }: SegmentScan): void {
-  // Include the terminating zeros: in a recycled file, the old content would otherwise look like damage.
+  // Also rewrite the zeros that mark the log's end: in a reused segment, stale data there would look like damage.
   const endOffset = Math.min(alignToSector(walk.endOffset) + headerBytes, walk.info?.sizeBytes ?? walk.endOffset)
   const bytes = new Uint8Array(endOffset - walk.flushOffset)
   const count = file.read(bytes, walk.flushOffset)

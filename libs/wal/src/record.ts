@@ -35,7 +35,7 @@ export type RecordHeader = {
   readonly payloadBytes: number
   readonly payloadChecksum: number
   readonly sequence: number
-  /** The record's position within its flush. `sequence - place` is the first record that was not durable yet. */
+  /** How many records precede this one since the last fsync. Recovery uses it to tell a torn write from corruption. */
   readonly place: number
 }
 

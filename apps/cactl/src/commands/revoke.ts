@@ -20,8 +20,7 @@ export const revoke = cactlCommand({
   async run({ io, depot, passphrases, now }, { flags, args }) {
     const name = nameArgument(args)
     await passphrases.open('CA key', async (passphrase) => {
-      // Verify the passphrase first. Otherwise the CA's journal could record a revocation for which no CRL can be
-      // signed.
+      // Verify the passphrase first, or the CA's journal could record a revocation for which no CRL can be signed.
       await depot.readAuthority(passphrase)
       const { length } = await depot.revoke(name, flags.reason, now())
       io.stdout.write(`Revoked ${length === 1 ? '1 certificate' : `${length} certificates`} of ${name}\n`)

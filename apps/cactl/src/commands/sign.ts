@@ -57,7 +57,7 @@ export const sign = cactlCommand({
     })
     await depot.createCertificate(name, certificate)
     io.stdout.write(`Created ${name}/crt from ${name}/csr signed by ca/key\n`)
-    // Show the subjectAltNames of an external CSR: with an extra name, its sender could impersonate another server.
+    // Show the subjectAltNames of an external CSR: an extra name could let its sender impersonate a server.
     const names = certificate.extensions.subjectAltName.map(({ value }) => value)
     if (file !== '' && names.length > 0) io.stdout.write(`It is for ${names.join(', ')}\n`)
     return 0

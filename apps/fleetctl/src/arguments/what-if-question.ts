@@ -21,10 +21,7 @@ type QuestionInvocation = Invocation<typeof whatIfScenarioFlags>
 /** The kinds of change that `fleetctl what-if` can simulate; its first argument names one. */
 const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
 
-/**
- * The change that `fleetctl what-if` is to simulate, before its machine and unit arguments are looked up in the
- * cluster.
- */
+/** The change that `fleetctl what-if` is to simulate, before its machine and unit arguments are looked up. */
 export type UnresolvedWhatIfArgs =
   | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }

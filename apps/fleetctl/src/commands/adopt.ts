@@ -97,7 +97,7 @@ const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as 
 async function adopt(context: FleetContext, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
-  // It is safe to launch the unit before the takeover: the agent leaves it alone while the host has its own unit file.
+  // Launching before adoption ends is safe: the agent leaves a unit alone while the host has its own file for it.
   await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
   try {
     await host.takeOver(own, renderOptions(options), directory)

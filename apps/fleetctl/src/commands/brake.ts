@@ -1,7 +1,4 @@
-/**
- * `fleetctl brake`: shows or releases the rescheduling that the engine holds back after many machines were lost. Not in
- * the original.
- */
+/** `fleetctl brake`: shows or ends the pause in rescheduling after a mass loss of machines. Not in fleet 1.0. */
 
 import { exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'

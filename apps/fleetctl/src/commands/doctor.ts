@@ -1,7 +1,4 @@
-/**
- * `fleetctl doctor` checks this machine; `doctor tls HOST` checks a TLS connection and both certificates. Not in the
- * original.
- */
+/** `fleetctl doctor` checks this machine; `doctor tls HOST` a TLS connection and its certificates. Not in fleet. */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
 import { checkHost } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
@@ -112,8 +109,7 @@ function checkCertificate(
   const revocationLists = crl === undefined ? undefined : readRevocationLists(crl)
   const findings = check(certificate, { authorities, intermediates, purpose: about, name, revocationLists })
   return findings.flatMap(({ kind, severity, message, hint }) => {
-    // Without `--ca-file`, Node's root certificates apply; the test connection then shows whether they cover the
-    // issuer.
+    // Without `--ca-file`, Node's root certificates apply; the test connection shows if they cover the issuer.
     if (ca === undefined && kind === 'unknown-authority') return []
     return [{ about, severity, message: `the ${about}'s certificate: ${message}`, hint }]
   })

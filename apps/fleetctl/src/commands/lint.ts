@@ -109,7 +109,7 @@ async function write(
 ): Promise<boolean> {
   let isWhole = true
   for (const [index, file] of after.entries()) {
-    // A file without a mode came from stdin. Its text always goes to stdout, even if nothing was fixed.
+    // A file without permission bits came from stdin. Its text goes to stdout, even if nothing was fixed.
     if (file.mode === undefined) io.stdout.write(typeof file.text === 'string' ? file.text : decodeBytes(file.text))
     if (file === before[index]) continue
     try {

@@ -47,8 +47,7 @@ export const command = defineListCommand({
   },
   run: async ({ io, fleet, signal }, { args, flags, given }) => {
     const { machines, complaints } = filterMachines(await fleet.listMachines(signal), args, flags.metadata)
-    // Default to the original fleetctl's columns. Add host names on a terminal, and a cordon column if a machine is
-    // cordoned.
+    // Default to the original fleetctl's columns, plus host names on a terminal and cordons if there are any.
     const host = io.stdout.isTerminal && machines.some(({ hostName }) => hostName !== undefined) ? ['host'] : []
     const cordon = machines.some(({ cordon }) => cordon !== undefined) ? ['cordon'] : []
     const fields = given.fields ? flags.fields.split(',') : ['machine', 'ip', ...host, 'metadata', ...cordon]

@@ -1,7 +1,4 @@
-/**
- * `fleetctl ssh`: a shell or a command on a machine, or on the machine that has a unit. Source:
- * docs/rules/fleet.md §10.4.
- */
+/** `fleetctl ssh`: a shell or a command on a machine, or on a unit's machine. Source: docs/rules/fleet.md §10.4. */
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import { machineLabel, machinesById, resolveSshTarget } from '@cluster/fleet-ops'

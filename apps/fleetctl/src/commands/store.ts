@@ -37,7 +37,7 @@ import { buildListTable, type ListColumns } from '../shared/lists.ts'
 
 const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machineCompletionArgs } as const
 
-/** Runs `add` or `remove` with the store's membership and the machines. */
+/** Runs `fleetctl store add` or `remove`, after reading the store's members and the cluster's machines. */
 async function runChange(
   context: FleetContext,
   name: string,

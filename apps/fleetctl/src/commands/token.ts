@@ -1,7 +1,4 @@
-/**
- * `fleetctl token create`: prints a join command with a new token. Needs the cluster's CA key, but no fleetd. Not in
- * the original.
- */
+/** `fleetctl token create`: prints a join command with a new token. Needs the CA key, not fleetd. Not in fleet. */
 
 import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } from '@cluster/cli'
 import type { Context } from '../context.ts'

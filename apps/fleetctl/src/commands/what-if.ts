@@ -131,10 +131,7 @@ function withMachineIds(question: WhatIfQuestion, { machines }: FleetSnapshot): 
   return { ...question, machines: found.map(({ id }) => id) }
 }
 
-/**
- * For `--by KEY`, returns a function that labels a group of lost machines `KEY=VALUE`. Otherwise the machines are
- * listed.
- */
+/** With `--by KEY`, returns a function that labels a group of lost machines `KEY=VALUE`; else `undefined`. */
 function setNames({ question, snapshot }: WhatIfRun): ((machines: readonly string[]) => string) | undefined {
   if (question.kind !== 'lose-sets' || question.which.kind !== 'metadata') return undefined
   const { key } = question.which

@@ -1,7 +1,6 @@
 /**
- * `fleetctl why`: shows why each machine can or cannot run a unit, the unit file line responsible, and changes that
- * would
- * help. Not in the original.
+ * `fleetctl why`: shows why each machine can or cannot run a unit, the unit file line responsible, and
+ * changes that would help. Not in the original.
  */
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'

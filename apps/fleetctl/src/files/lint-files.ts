@@ -53,8 +53,7 @@ export async function createLintContext(
 export async function writeLintFile({ path, text }: LintFile): Promise<void> {
   const target = await realpath(path)
   const before = await stat(target)
-  // `writeFileAtomic` is not used, because a fixed temporary name also keeps a concurrent run from writing the same
-  // file.
+  // Not `writeFileAtomic`: a fixed temporary name also keeps a concurrent lint run from writing the same file.
   const temporary = join(dirname(target), `.${basename(target)}.fleetctl-lint`)
   await using file = await open(temporary, 'wx', before.mode & 0o7777)
   try {

@@ -11,10 +11,7 @@ export const unitFileBytesMax = 4 * 1024 * 1024
 /** Creates a reader that resolves relative paths against `folder`. */
 export function createFileReader(folder: string): UnitFileReader {
   const listings = new Map<string, readonly string[]>()
-  /**
-   * Lists a directory, cached because all units of a folder need the same listing. An unreadable directory counts as
-   * empty.
-   */
+  /** Lists a directory; empty if unreadable. Cached, because all units of a folder need the same listing. */
   const list = (path: string): readonly string[] => {
     const known = listings.get(path) ?? tryOrUndefined(() => readdirSync(path)) ?? []
     listings.set(path, known)

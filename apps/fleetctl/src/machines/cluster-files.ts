@@ -1,7 +1,4 @@
-/**
- * Flags, paths and error handling for the commands that work on this machine's certificates and fleet.conf, without
- * fleetd.
- */
+/** Flags, paths and error handling for commands that edit local certificates and fleet.conf without fleetd. */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

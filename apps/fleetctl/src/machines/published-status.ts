@@ -69,10 +69,7 @@ export async function printPublishedStatus(
   return isActive ? 0 : notActive
 }
 
-/**
- * Formats the agent's reason why the unit failed or waits, if any. Its log lines are dropped, because `status` prints
- * the log.
- */
+/** Formats the agent's reason why the unit failed or waits, without log lines: `status` prints those itself. */
 export function renderUnitFailureReason(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
   const reason = state?.report?.reason
   return reason === undefined

@@ -1,7 +1,4 @@
-/**
- * Builds command lines for the system's ssh: for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md
- * §10.4.
- */
+/** Builds ssh command lines for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md §10.4. */
 import type { Context } from '../context.ts'
 
 type SshOptions = {

@@ -21,10 +21,7 @@ export function unwrapOrThrow<Value>(prefix: string, result: Result<Value, strin
   throw new FleetctlError('fleetctl/refused', `${prefix}${result.error}`)
 }
 
-/**
- * Awaits a request that the original fleetd does not support. @throws FleetctlError `fleetctl/refused` if it is
- * unsupported
- */
+/** Awaits a request that the original fleetd lacks. @throws FleetctlError `fleetctl/refused` if unsupported */
 export async function requireSupportedRoute<Value>(verb: string, request: Promise<Value>): Promise<Value> {
   const reply = await catchUnsupportedRoute(request)
   const reason = 'this fleetd is the original one, or older than this fleetctl'
@@ -90,10 +87,7 @@ export function printUsage(context: Output, message: string, example?: string): 
   return exitCodes.usage
 }
 
-/**
- * Prints a hint after an error that the original fleetctl also has, but only on a terminal, because scripts compare
- * stderr.
- */
+/** Prints a hint, only on a terminal: scripts may compare stderr with that of the original fleetctl. */
 export function printHint({ io }: Output, text: string | undefined): void {
   if (io.stderr.isTerminal && text !== undefined) io.stderr.write(`${text}\n`)
 }

@@ -27,10 +27,7 @@ export type UnitResultCollector = Disposable & {
 
 const unchanged = { action: 'unchanged', targetState: null, currentState: null, machine: null, reason: null } as const
 
-/**
- * Collects each unit's result. With `--output json` they are printed on disposal, so a failure still reports partial
- * results.
- */
+/** Collects each unit's result. `--output json` prints them on disposal, so a failure gives partial results. */
 export function createUnitResultCollector(io: Io, form: OutputFormat): UnitResultCollector {
   const byUnit = new Map<string, UnitResult>()
   return {

@@ -1,7 +1,6 @@
 /**
- * Prints the events of a load, start or restart. The lines on stdout match the original fleetctl, as do the errors
- * about
- * machines that run the original fleetd: docs/rules/fleet.md §10.3.
+ * Prints the events of a load, start or restart. The lines on stdout match the original fleetctl, as do the
+ * errors about machines that run the original fleetd: docs/rules/fleet.md §10.3.
  */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
@@ -122,10 +121,7 @@ async function printResults(
   )
 }
 
-/**
- * Reports the units whose start timed out. @returns the states of those that an original fleetd launched, to print as
- * failures
- */
+/** Reports units whose start timed out. @returns the states of those that an original fleetd launched */
 function printTimedOut(
   context: FleetContext,
   { verb, timeoutMs = 0, results }: StartOutput,

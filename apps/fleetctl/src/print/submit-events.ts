@@ -32,7 +32,7 @@ export async function submitAndPrint(
       return printSubmitEvent(context, results, options.verb, event)
     },
   )
-  // The original prints these lines only after it has created the last unit.
+  // The original fleetctl prints each new unit's state only after it has created the last unit.
   for (const { name, isGlobal, kept } of submitted ?? []) {
     if (kept === undefined) results.line(`Unit ${name} ${isGlobal ? '' : 'inactive'}`)
   }

@@ -1,7 +1,4 @@
-/**
- * `fleetctl cordon` and `uncordon`. Machines are changed one at a time, and each change is reported even if a later one
- * fails.
- */
+/** `fleetctl cordon` and `uncordon`. Each machine's change is reported, even if a later one fails. */
 
 import { exitCodes, printJson } from '@cluster/cli'
 import type { FleetCordon } from '@cluster/fleet-api'

@@ -54,8 +54,7 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
       const unknown = fields.split(',').find((field) => !Object.hasOwn(columns, field))
       if (unknown !== undefined) {
         const message = fields === '' ? 'Must define output format' : `Invalid key in output format: "${unknown}"`
-        // For this error the original fleetctl exits with 1. It has no `--watch`, so with that flag it is a usage error
-        // (exit 2).
+        // The original fleetctl exits with 1 here. It has no `--watch`, so with that flag exit with 2 (usage error).
         return (watch ? printUsage : printErrorLines)(context, message)
       }
       const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))

@@ -30,10 +30,7 @@ const importFlags = {
 
 type ImportFlags = FlagValues<typeof importFlags>
 
-/**
- * As in etcdctl, errors about a snapshot file go to stdout, with exit code 1:
- * tools/vectors/sets/etcdctl-v2/backup.json.
- */
+/** As in etcdctl, snapshot file errors go to stdout, with exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
 export const importKeys = kvctlCommand({
   usage: '--from URL | --data-dir DIR [--to DIR]',
   description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',

@@ -11,10 +11,7 @@ import type { Context } from '../command.ts'
 import { asServerErrorResponse, describeFailure, kvctlError } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
-/**
- * Declares a `member` subcommand. As in etcdctl, HTTP 404, 409, 410 and 5xx print the server's message, others only the
- * status.
- */
+/** Declares a `member` subcommand. As in etcdctl, only HTTP 404, 409, 410 and 5xx print the server's message. */
 const memberCommand = <F extends Flags>(
   name: string,
   summary: string,
@@ -82,10 +79,7 @@ const remove = memberCommand('remove', 'Remove a member', {
   },
 })
 
-/**
- * The hint when a member is given by name, not ID, worded exactly as in etcdctl:
- * tools/vectors/sets/etcdctl-v2/members.json.
- */
+/** etcdctl's hint when a member is given by name, not ID: tools/vectors/sets/etcdctl-v2/members.json. */
 const nameHint = ({ name, id }: V2Member): string =>
   `Found a member named ${name}; if this is correct, please use its ID, eg:\n\tetcdctl member remove ${id}\n` +
   'For more details, read the documentation at ' +

@@ -20,10 +20,7 @@ export const rm = defineKeyCommand({
       .then(unlessDirectory),
 })
 
-/**
- * Removes an empty directory. As in etcdctl, it also removes a plain key:
- * tools/vectors/sets/etcdctl-v2/directories.json.
- */
+/** Removes an empty directory or, as in etcdctl, a plain key: tools/vectors/sets/etcdctl-v2/directories.json. */
 export const rmdir = defineKeyCommand({
   send: (keys, { key, signal }) => keys.delete(key, { isDirectory: true, signal }).then(unlessDirectory),
 })

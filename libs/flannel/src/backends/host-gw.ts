@@ -1,7 +1,4 @@
-/**
- * host-gw: the other machines are the gateways, and must be on one link. No tunnel, full MTU. docs/rules/flannel.md
- * §7.3
- */
+/** host-gw backend: peers on the same link are the gateways. No tunnel, full MTU. docs/rules/flannel.md §7.3 */
 import { emptyState } from '@cluster/linux-net/state'
 import type { Backend } from './backend.ts'
 

@@ -1,7 +1,4 @@
-/**
- * Removes the overlay from a machine that leaves the network. Stopping the service removes nothing, so that packets
- * still flow.
- */
+/** Removes the overlay from a machine that leaves the network. Merely stopping flanneld removes nothing. */
 
 import { isKvError } from '@cluster/kv'
 import {

@@ -21,8 +21,7 @@ export function createFirewallReconciler(
       } catch (error) {
         if (problem === undefined && !signal.aborted) events.filterFailed(error)
         problem = describeError(error).join(': ')
-        // The next write of the firewall rules only retries this failed one, so do not log it as undoing an outside
-        // change.
+        // The next write of the firewall rules is a retry, so do not log it as repairing an outside change.
         why = 'start'
       }
     },

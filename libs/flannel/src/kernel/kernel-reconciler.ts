@@ -90,7 +90,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions) {
     const seconds = (clock.monotonicMs() - startedMs) / 1000
     events.programmed({ seconds, commands: plan.commands.length, why: known === undefined ? 'look' : 'leases' })
     isSound = !refused.some(({ command }) => isFundamental(command)) && !plan.refusals.some(isForeignDevice)
-    // Retry a new failure soon: it usually succeeds once the conflicting object is gone.
+    // If the kernel rejected a command for the first time, reconcile again soon: a retry usually succeeds.
     const isWorthAnotherTry = refused.some(({ command }) => !undoneBefore.has(commandText(command)))
     if (isWorthAnotherTry) observeSoon()
     if (isSound && !isProgrammed && (!isWorthAnotherTry || undoneBefore.size > 0)) {
@@ -174,7 +174,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions) {
       if (!isProgrammed) await firstProgrammed.next(signal)
       return isProgrammed
     },
-    /** Whether the devices and addresses were in place after the last round. */
+    /** Whether the overlay's devices and addresses were in place after the last reconciliation. */
     isSound: () => isSound,
     lastLookMs: () => lastLookMs,
     repairs: () => repairs,

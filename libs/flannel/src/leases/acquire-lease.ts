@@ -49,7 +49,7 @@ type Listed = ListedLease & { readonly revision: Revision }
 type Step = AllocationStep<Listed>
 type Done = { readonly answer: AllocationStepResult<Listed>; readonly revision?: Revision | undefined }
 
-/** Maps the allocator's error codes to this library's. */
+/** Maps the subnet allocator's error codes to `FlannelError` codes. */
 const codeOf = {
   'subnet/out-of-subnets': 'flannel/out-of-subnets',
   'subnet/taken': 'flannel/lease-taken',
@@ -101,7 +101,7 @@ export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSi
       events.storeWriteFailed(error)
       await clock.sleep(delayMs, signal)
       awayMs += delayMs
-      // The write may have been applied; the next listing shows whether it was.
+      // A lease write that got no answer may still have been applied; the next listing of leases shows whether it was.
       if (step.kind !== 'list') {
         allocation = continueAllocation(allocation, { kind: 'no-answer', text: error.message }, random)
       }

@@ -49,7 +49,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
   let lease = acquired
   const subnet = describeSubnet(lease.subnet)
   let wanted = lease.attributes
-  /** An observed state of the lease key that has not been handled yet; `'absent'` if the key is gone. */
+  /** The latest entry seen at our lease key, until the renewal loop handles it; `'absent'` if the key is gone. */
   let found: KvEntry | 'absent' | undefined
   let lastRestoreMs = Number.NEGATIVE_INFINITY
   let mayActAtMs = Number.NEGATIVE_INFINITY
@@ -64,7 +64,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
     if (entry === undefined) found = 'absent'
     else if (entry.revision !== lease.revision || resync) found = entry
     else return
-    // The outage is over, so cancel the backoff.
+    // A full read of the store succeeded, so its outage is over: cancel the backoff of lease writes.
     if (resync) mayActAtMs = Number.NEGATIVE_INFINITY
     trigger.notify()
   }

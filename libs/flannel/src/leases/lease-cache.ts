@@ -58,15 +58,9 @@ export type LeaseCache = {
     monotonicMs: number,
     isOtherStore?: boolean,
   ) => { readonly changed: boolean; readonly newJunk: readonly InvalidLeaseKey[]; readonly lost: number }
-  /**
-   * The monotonic time until which leases that vanished in a wipe of the store stay cached; `undefined` if there are
-   * none.
-   */
+  /** The monotonic time until which leases lost in a wipe of the store stay cached; `undefined` if none were. */
   readonly lostUntilMs: () => number | undefined
-  /**
-   * Drops the leases that vanished in a wipe of the store and were not rewritten in time. Returns whether there were
-   * any.
-   */
+  /** Drops leases lost in a wipe of the store and not rewritten in time. Returns whether there were any. */
   readonly expire: (monotonicMs: number) => boolean
 }
 
@@ -85,10 +79,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
     return leases.size > lost.size
   }
 
-  /**
-   * Whether a new lease has the subnet (or part of it) or the public IP of a lease that vanished in a wipe of the
-   * store.
-   */
+  /** Whether a new lease overlaps the subnet, or has the public IP, of a lease lost in a wipe of the store. */
   const isContradicted = (key: string, news: readonly CachedLease[]): boolean => {
     const old = leases.get(key)
     return (

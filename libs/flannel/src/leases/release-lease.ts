@@ -2,7 +2,7 @@
 import type { Conflict, Key, Kv, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 
-/** The TTL that removes the lease if this process dies between the two steps. */
+/** The TTL put on a lease just before its deletion, so that it expires if this process dies in between. */
 const lastSeconds = 60
 
 /**

@@ -61,10 +61,7 @@ export function createPeerCache(
     return changed
   }
 
-  /**
-   * An unchanged lease can win or lose a subnet or MAC conflict when another changes, so its routes are diffed again
-   * too.
-   */
+  /** A lease change can make an unchanged lease win or lose a subnet or MAC conflict, so diff its routes too. */
   function noteClaims(before: readonly PeerDecision[]): void {
     const now = new Map<string, Peer>()
     for (const [index, decision] of before.entries())
@@ -108,7 +105,9 @@ export function createPeerCache(
       peers = acceptedPeers(decisions)
       events.peers({ usable: peers.length, known: decisions.length })
     },
-    /** The kernel objects affected by changes since the last call; `undefined` means all. */
+    /**
+     * Returns the routes, neighbours and FDB entries that lease changes since the last call affect; `undefined`: all.
+     */
     takeScope() {
       const taken = scope
       scope = emptyDiffScope()

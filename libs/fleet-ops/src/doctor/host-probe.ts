@@ -1,4 +1,4 @@
-/** The port through which the host checks inspect a machine, and the results that they return. */
+/** The interface through which `fleetctl doctor` inspects a machine, and the results of its checks. */
 
 /** The result of one check. The keys are part of the JSON output of `fleetctl doctor`. */
 export type HostCheckResult = {

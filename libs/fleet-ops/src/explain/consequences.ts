@@ -1,7 +1,4 @@
-/**
- * Summarises what the scheduler would do after hypothetical changes: unit moves, units per machine, unschedulable
- * units.
- */
+/** Summarises the effect of hypothetical changes: unit moves, units per machine, and unschedulable units. */
 import {
   type ClusterChange,
   type DryRun,

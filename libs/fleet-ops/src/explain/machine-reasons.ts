@@ -38,10 +38,7 @@ export function listPlacementReasons(
  */
 const wordingsMax = 3
 
-/**
- * Groups machines with the same reason: those that can run the unit first, then larger groups. Machines keep their
- * order.
- */
+/** Groups machines by placement reason, keeping their order: those that fit the unit first, then larger groups. */
 export function groupPlacementReasons(reasons: readonly MachinePlacementReason[]): readonly PlacementReasonGroup[] {
   const byRule = groupBy(reasons, ({ fits, rule, line, text }) => `${fits} ${rule} ${line?.text ?? text}`)
   return byRule

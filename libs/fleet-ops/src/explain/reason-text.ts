@@ -44,10 +44,7 @@ export function renderFailureDetails(
   ]
 }
 
-/**
- * Translates `line 4: ExecStart=…` to the local file. Agents number the lines of the stored text, which has no
- * comments.
- */
+/** Maps an agent's `line 4: ExecStart=…` to the local file; agents count in the stored text, without comments. */
 function locateLine(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line

@@ -1,7 +1,4 @@
-/**
- * The extensions of podman's Quadlet files. They are declared here so that recognising one does not load the
- * translator.
- */
+/** The extensions of podman's Quadlet files. Declared here so that recognising one does not load the translator. */
 export const quadletTypes = ['container', 'pod', 'volume', 'network', 'image', 'build', 'kube', 'artifact']
 
 export const quadletSuffix = new RegExp(`\\.(?:${quadletTypes.join('|')})$`)

@@ -27,10 +27,7 @@ export type QuadletArguments = {
   readonly problems: readonly QuadletProblem[]
 }
 
-/**
- * `submit` and `start` need the named units with their dependencies; `act` (stop, status, …) needs only the named
- * units.
- */
+/** `submit` and `start` need the named units and their dependencies; `act` (stop, status, …) only the units. */
 export type QuadletCommandKind = 'submit' | 'start' | 'act'
 
 /**
@@ -50,8 +47,7 @@ export async function expandQuadletArguments(
   const problems: QuadletProblem[] = []
   const expanded: string[] = []
   for (const arg of args) {
-    // Prefer the stored units that were generated from this folder: its local files may have been deleted or broken
-    // since.
+    // Prefer the stored units that were generated from this folder: its local files may be gone or broken now.
     const known = use === 'act' && arg.endsWith('/') ? unitsFromSourceDirectory(cluster, folderName(arg) ?? '') : []
     if (known.length > 0) {
       expanded.push(...known.filter((name) => !isTemplate(name)))
@@ -74,9 +70,8 @@ export async function expandQuadletArguments(
     const isAsked = (path: string | undefined): boolean => {
       if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
       if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
-      // A generated unit without a source path installs the files that the others refer to. Skip it if it belongs to a
-      // whole
-      // folder, whose other units need it.
+      // A generated unit without a source path installs the files that the others refer to. Skip it if it
+      // belongs to a whole folder, whose other units need it.
       return path === asked.set.only || (path === undefined && draft === asked)
     }
     const isMeant = ({ name, path }: QuadletUnit): boolean =>
@@ -141,7 +136,7 @@ async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuad
     if (!found.some(({ path }) => quadletSuffix.test(path))) return undefined
     const own = folderName(folder)
     if (own !== undefined) return { folder, draft: translateQuadletSet({ name: own, files: found }) }
-    // A default name would make different folders collide in the cluster.
+    // Refuse a Quadlet folder given as `./` or `../`: with a default name, different folders would collide.
     return refused(folder, '', 'the folder has no name here', 'name it from outside, such as ../shop/')
   }
   // web@1.container is an instance of web@.container, unless it has a file of its own.
@@ -163,10 +158,7 @@ function refused(folder: string, path: string, message: string, remedy: string):
 
 const nameOnMachines = (name: string): string => name.replaceAll(/[^\w.-]+/g, '-')
 
-/**
- * Reads the Quadlet files, drop-ins and unit files of a folder. `folder` ends in a slash, or is empty for the current
- * one.
- */
+/** Reads the Quadlet files, drop-ins and unit files of `folder`, which ends in a slash or is empty for `./`. */
 export async function readQuadletFolder(files: UnitFileReader, folder: string): Promise<readonly QuadletFile[]> {
   const paths = [...(await files.glob(`${folder}*`)), ...(await files.glob(`${folder}*.d/*.conf`))]
   const wanted = paths.filter((path) => quadletSuffix.test(path) || hasFleetUnitType(path) || path.endsWith('.conf'))
@@ -179,10 +171,7 @@ export async function readQuadletFolder(files: UnitFileReader, folder: string): 
   return read.flat().filter(({ path }) => !path.endsWith('.conf') || path.includes('/'))
 }
 
-/**
- * Reads the files and folders that the services refer to by relative path, such as environment files. Folders are read
- * recursively.
- */
+/** Reads the files, and recursively the folders, that the services name by relative path, such as env files. */
 async function readBeside(
   files: UnitFileReader,
   folder: string,

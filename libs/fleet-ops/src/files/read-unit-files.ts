@@ -11,7 +11,7 @@ import {
   unitAndTemplatePaths,
 } from './unit-argument.ts'
 
-/** The port to local unit files. fleetctl implements it with the file system; see also {@link createMemoryFileReader}. */
+/** Reads local unit files. fleetctl implements it with the file system; see {@link createMemoryFileReader}. */
 export type UnitFileReader = {
   readonly read: (path: string) => Promise<FileReadResult>
   /** The drop-ins next to a unit file, in the order in which systemd applies them. The unit file need not exist. */

@@ -1,7 +1,4 @@
-/**
- * Finds the text that messages cite line numbers from: the local file if it matches the stored unit, otherwise the
- * stored text.
- */
+/** Finds the text whose line numbers messages cite: the local file if it matches, else the stored unit's text. */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { createDecidingLineFinder, type PlacementVerdict } from '@cluster/scheduler'
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
@@ -62,10 +59,7 @@ export function createUnitSourceLookup(
   }
 }
 
-/**
- * Creates a lookup of the unit file line behind a placement decision. For a conflict, the line may be in the other
- * unit.
- */
+/** Creates a lookup of the unit file line behind a placement decision, which may be in a conflicting unit. */
 export function createVerdictLineLookup(
   sources: UnitSourceLookup,
 ): (unit: string, verdict: PlacementVerdict) => FileLine | undefined {

@@ -51,10 +51,7 @@ export async function resolveUnits(
   return { units, byPattern: new Set(units.flatMap(({ name }) => (named.has(name) ? [] : [name]))), unmatched }
 }
 
-/**
- * Compiles a pattern. Like a name, it gets the default suffix: `web-?` matches `web-1.service`. A backslash does not
- * escape.
- */
+/** Compiles a unit glob, adding the default suffix: `web-?` matches `web-1.service`. `\` does not escape. */
 export function compileUnitGlob(arg: string): (name: string) => boolean {
   const pattern = arg.slice(arg.lastIndexOf('/') + 1).replaceAll('\\', '\\\\')
   const patterns = new Set([pattern, withDefaultServiceSuffix(pattern)])
@@ -83,9 +80,8 @@ export async function didYouMean(
 }
 
 /**
- * Turns the existing unit name `known` into a suggestion for the mistyped `unit`. For an instance, only templates
- * count,
- * with the instance name filled in.
+ * Turns the existing name `known` into a suggestion for the mistyped `unit`. For an instance, only templates
+ * count, with the instance name filled in.
  */
 function startedLike(unit: string, known: string): readonly string[] {
   const template = templateNameOfInstance(unit)

@@ -9,10 +9,7 @@ import { pollUnits } from '../wait/poll-units.ts'
 import { isActive } from '../wait/unit-status.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 
-/**
- * Starts a launched unit again. @returns the unit to wait for, or `undefined` after an event that says why it did not
- * start
- */
+/** Starts a launched unit again. @returns the unit to wait for, or `undefined` after an event that says why not */
 export async function* relaunch(
   context: OpsContext,
   unit: StartingUnit,

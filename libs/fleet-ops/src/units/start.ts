@@ -60,16 +60,14 @@ async function* ensureActive(
     yield { kind: 'already', unit: name, state: 'launched', machineIds }
     return 'done'
   }
-  // The new unit file is stored, but a machine has yet to start it. An active state may still be that of the previous
-  // file.
+  // A machine has yet to start the new unit file, so an active state may still be that of the previous file.
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
       ? (await catchUnsupportedRoute(context.fleet.why(name, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
-  // The original fleetd restarts only through the target state, which would also stop a global unit where it is
-  // healthy.
+  // The original fleetd restarts only by target state, which would stop a global unit on healthy machines too.
   if (hasExited && !(isOriginal && isGlobal))
     return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
   if (isOriginal) return waitForOriginals ? unit : 'done'

@@ -53,10 +53,7 @@ export async function* stopUnits(
   return !hasFailed
 }
 
-/**
- * How to stop a unit. `order` (a one-time command) is for one that a socket, timer or operator started without a
- * launch.
- */
+/** How to stop a unit. `order`, a one-time command, is for one that runs without the target state `launched`. */
 type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
 
 const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const

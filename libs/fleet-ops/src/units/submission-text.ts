@@ -1,7 +1,4 @@
-/**
- * Formats submission notices and errors. Where the original fleetctl has a message it is kept, because scripts compare
- * it.
- */
+/** Formats submission notices and errors. The original fleetctl's messages are kept: scripts compare them. */
 
 import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
 import { match } from 'ts-pattern'

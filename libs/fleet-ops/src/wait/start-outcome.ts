@@ -32,10 +32,7 @@ export type AwaitedStartRequest = {
   readonly originalTimeoutMs: number
 }
 
-/**
- * Derives a start's outcome from a machine's latest unit state and the time since the launch; `undefined` while
- * pending.
- */
+/** Derives a start's outcome from a machine's unit state and the time since the launch; `undefined` if pending. */
 export type StartOutcomeChecker = (state: FleetUnitState, elapsedMs: number) => StartOutcome | undefined
 
 /** If a unit fails for lack of another one that is being started with it, allow this long for the agent's retry. */

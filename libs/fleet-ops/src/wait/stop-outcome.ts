@@ -70,7 +70,6 @@ function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'f
   if (report === undefined || !isActive(state)) return 'stopped'
   const { job } = report
   if (isFromBefore || job?.result === 'running' || hasDoneStop(state)) return undefined
-  // If the unit's last systemd job is not a stop, the agent has yet to act, and any failure reason predates the
-  // request.
+  // If the last systemd job is not a stop, the agent has yet to act, and any failure predates the request.
   return job?.kind === 'stop' ? 'failed' : undefined
 }

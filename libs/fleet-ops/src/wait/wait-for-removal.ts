@@ -14,10 +14,7 @@ export type RemovalOptions = {
 /** A dead machine's states stay published until their TTL expires. Give up on a unit that shows no progress this long. */
 const idleMsMax = 20_000
 
-/**
- * Waits until no machine reports the destroyed units. @returns those still reported, with their states, in the order
- * given
- */
+/** Waits until no machine reports the destroyed units. @returns those still reported, in order, with states */
 export async function* waitForRemoval(
   context: OpsContext,
   names: readonly string[],

@@ -188,7 +188,6 @@ function checkerOn(
 ): StartOutcomeChecker {
   const before = statesBefore.find((state) => state.machineId === machineId)
   const expected = { targetState, options, expectedHash, before, together, originalTimeoutMs: timeoutMs }
-  // A machine that is newly assigned the unit starts it because of its target state, so do not wait for the one-time
-  // command.
+  // A newly assigned machine starts the unit by its target state, so do not wait for the one-time command.
   return createStartOutcomeChecker({ ...expected, order: before === undefined ? undefined : order })
 }

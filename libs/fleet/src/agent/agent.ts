@@ -1,8 +1,7 @@
 /**
- * The agent loads, starts and stops the units that this machine should have, and carries out orders (one-time start,
- * stop
- * or restart commands). It changes nothing while the registry cannot be read or the machine is not registered. Source:
- * docs/rules/fleet.md §6.
+ * The agent loads, starts and stops the units that this machine should have, and carries out orders (one-time
+ * start, stop or restart commands). It changes nothing while the registry cannot be read or the machine is not
+ * registered. Source: docs/rules/fleet.md §6.
  *
  * One round: observe the registry and systemd (`observe.ts`), plan (`target.ts`, `round-plan.ts`), and run the steps
  * (`step-runner.ts`). Each phase sends events to the state machines of the units (`unit-fsm.ts`).

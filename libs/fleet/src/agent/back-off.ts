@@ -32,9 +32,8 @@ export type RetryDelaysInput = {
 }
 
 /**
- * The retry delay of each unit in back-off. An operator's start, stop or restart command is never delayed. A failed
- * start
- * is also retried at once when other units are loaded, because its missing dependency may be among them.
+ * The retry delay of each unit in back-off. An operator's start, stop or restart is never delayed. A failed
+ * start is retried at once when other units are loaded, because its missing dependency may be among them.
  */
 export function retryDelaysByUnit(
   steps: readonly AgentStep[],

@@ -1,8 +1,7 @@
 /**
- * Keeps a claim (a lock key with a TTL) in the store for each `AtMostOne=true` unit that is loaded here. Each renewal
- * extends the unit's permit: the deadline at which the unit manager stops it. The claim lives longer than the permit,
- * so
- * the unit has ended before another machine can claim it.
+ * Keeps a claim (a lock key with a TTL) in the store for each `AtMostOne=true` unit that is loaded here. Each
+ * renewal extends the unit's permit: the deadline at which the unit manager stops it. The claim lives longer than
+ * the permit, so the unit has ended before another machine can claim it.
  *
  * @see docs/decisions/020-at-most-one.md
  */
@@ -15,7 +14,7 @@ import type { AtMostOneClaim, AtMostOneClaimOutcome } from '../registry/claim-wr
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
-/** Safety margin between killing the unit and the expiry of its claim, for busy machines and clock drift. */
+/** Time between killing an `AtMostOne=true` unit and the expiry of its lock, for busy machines and clock drift. */
 const marginMs = 2000
 const retryMs = 500
 
@@ -90,15 +89,15 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
       await kept.trigger.wait(waitMs, signal)
     }
     if (kept.isLoaded) return
-    // If the release fails, the claim expires by its TTL.
+    // If releasing the unit's `AtMostOne` lock key fails, the key expires by its TTL.
     if (kept.claim !== undefined) await registry.release(kept.claim, givingUp.signal).catch(() => undefined)
-    // The unit may be claimed again only now, because two loops for one unit would overwrite each other's key.
+    // Forget the unit only after its lock is released: two renewal loops would overwrite each other's key.
     all.delete(unit)
     onChange()
   }
 
   return {
-    /** Claims the `AtMostOne=true` units among these, and releases all other claims. */
+    /** Acquires the cluster-wide locks of the `AtMostOne=true` units among these, and releases all others. */
     keep(runtimes: ReadonlyMap<string, UnitRuntimeState>): void {
       for (const [unit, kept] of all) {
         const rules = runtimes.get(unit)?.atMostOne
@@ -124,7 +123,7 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
       if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }
       return { kind: kept?.isLoaded === true && isPermitted(kept) ? 'held' : 'taken' }
     },
-    /** Stops renewing. The claims of loaded units stay until they expire, so a restarted daemon continues them. */
+    /** Stops renewing `AtMostOne` locks. Those of loaded units stay until expiry, for a restarted fleetd. */
     async close(signal: AbortSignal): Promise<void> {
       signal.addEventListener('abort', () => givingUp.abort(), { once: true })
       closing.abort()

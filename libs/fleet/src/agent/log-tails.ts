@@ -39,8 +39,8 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
 
   return {
     /**
-     * The last lines of a run; `undefined` while they are being read, for at most half a second.
-     * @param attempt changes with the unit's text and with each order, which invalidates the cached lines
+     * The last log lines of a unit's run; `undefined` while they are being read, for at most half a second.
+     * @param attempt changes with the unit file and each start or stop command, which invalidates cached lines
      */
     of(unit: string, invocationId: string, attempt: string): readonly string[] | undefined {
       const before = known.get(unit)

@@ -88,7 +88,7 @@ export function markFencedUnits(
     const wasResumed = managed.get(unit).isResumed
     const isResumed = isInterrupted && claimOf(unit).kind === 'held'
     managed.dispatch(unit, { type: 'permit-checked', isResumed })
-    // Dependents are restarted only once: one of them may be down for a reason of its own.
+    // Restart the dependents of a stopped `AtMostOne` unit only once: they may be down for other reasons.
     if (wasResumed || !isResumed) continue
     const down = new Set([unit])
     for (const name of down) {
@@ -100,9 +100,8 @@ export function markFencedUnits(
 }
 
 /**
- * For each unit, the latest order (a one-time start, stop or restart) that the agent has not taken yet. The unit's
- * state
- * keeps it, because the order's key may expire while the start is postponed.
+ * For each unit, the latest order (a one-time start, stop or restart) that the agent has not taken yet. The
+ * unit's state keeps it, because the order's key may expire while the start is postponed.
  *
  * @param wanted units that this machine should have
  * @param nowMs wall-clock time

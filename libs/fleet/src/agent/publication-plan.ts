@@ -22,7 +22,7 @@ export type LastPublished = {
   readonly heartbeatAtMs?: number | undefined
   /** When the publisher first saw the unit stopped while its heartbeat was still published. */
   readonly stoppedAtMs?: number | undefined
-  /** State of the rate limiter: the time at which all earlier changes are paid off, at one per second. */
+  /** Rate limiter state: each published change of the unit moves this time one second further ahead. */
   readonly busyUntilMs?: number | undefined
 }
 

@@ -126,8 +126,7 @@ export function createUnitStatePublisher(
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
     if (view === undefined || registration.registrationStatus() !== 'registered') return retryAfterMs
-    // Read the agent's state before systemd's, so that a start or stop command is never reported before its systemd
-    // job.
+    // Read the agent's state before systemd's, so a start or stop command is never reported before its job.
     const all = summaries()
     const runtimes = await runtimeCache.list()
     const nowMs = clock.monotonicMs()

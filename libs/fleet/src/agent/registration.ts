@@ -51,7 +51,7 @@ export function createRegistration(options: RegistrationOptions) {
   /** The value of a write whose outcome is unknown. A key with this value may be this machine's own. */
   let inDoubt: string | undefined
   let refusedSinceMs: number | undefined
-  /** When the conflicting key will have expired, unless a live machine renews it. */
+  /** When the existing key with this machine's ID will have expired, unless a live machine renews it. */
   let expiredMs = 0
   let isDisplaced = false
   let lastError: unknown
@@ -85,8 +85,7 @@ export function createRegistration(options: RegistrationOptions) {
     found.revision === checkpointer.record().presenceRevision ||
     found.value === inDoubt ||
     found.ttlSeconds === undefined ||
-    // The key is this machine's last heartbeat before fleetd restarted: its reply was lost, or it went to another
-    // store.
+    // The key is this machine's last heartbeat before a restart: its reply was lost, or the store changed.
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const heartbeat = async (signal: AbortSignal): Promise<void> => {

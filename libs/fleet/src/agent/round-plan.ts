@@ -77,8 +77,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
     const service = unit.endsWith('.socket') ? triggeredUnitName(unit, view.units.get(unit)?.options ?? []) : undefined
     const runtime = service === undefined ? undefined : runtimes.get(service)
     if (service === undefined || runtime === undefined || hasEnded(runtime.activeState)) continue
-    // Do not stop the service before the socket is loaded: it may never load, or already be active because it is being
-    // adopted.
+    // Do not stop the service before its socket is loaded: the socket may never load, or be active already.
     if (runtimes.get(unit)?.loadState !== 'loaded') {
       steps = steps.filter((step) => !(isStartOrRestart(step) && step.unit === unit))
       continue
@@ -100,9 +99,8 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): bo
   !hasEnded(runtimes.get(unit)?.activeState ?? 'inactive')
 
 /**
- * Attaches each order (an operator's one-time start, stop or restart) to the unit's matching task, or adds a step for
- * it.
- * The target state wins: an order does not start a unit that is about to be stopped or unloaded.
+ * Attaches each order (an operator's one-time start, stop or restart) to the unit's matching task, or adds a
+ * step for it. The target state wins: an order does not start a unit that is about to be stopped or unloaded.
  */
 function withOrders(tasks: readonly UnitTask[], orders: readonly PendingUnitCommand[]): readonly AgentStep[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))

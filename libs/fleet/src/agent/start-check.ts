@@ -110,7 +110,7 @@ function checkJob(before: StartOutcomeCheck, input: StartOutcomeInput): StartOut
     return hasRunToEnd ? result(succeeded('ended')) : undefined
   }
   if (job.result !== 'done') return hasEnded(activeState) ? result(failed) : awaitReason(before, input.nowMs)
-  // `Restart=always` after a clean exit.
+  // The start job is done but the unit is not active: `activating` means `Restart=always` after a clean exit.
   return result(activeState === 'activating' ? succeeded('up') : pending)
 }
 

@@ -26,7 +26,7 @@ export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache'
   readonly random: Random
 }
 
-/** Pairs of a unit name and a hash or an order ID. */
+/** Pairs of a unit name and either its file's hash or the ID of a start, stop or restart command. */
 type ByUnit = readonly (readonly [unit: string, value: string])[]
 
 /** Returns the function that runs a round's steps. It resolves to the time until the earliest retry, or `Infinity`. */
@@ -79,7 +79,7 @@ export function createStepRunner(options: StepRunnerOptions) {
     })
     const orders = ready.flatMap(({ unit, order }) => (order === undefined ? [] : [[unit, order] as const]))
     if (starts.length > 0 || orders.length > 0) {
-      // Write ahead: if fleetd crashes now, its successor still stops these units when asked to, and repeats no order.
+      // Checkpoint first: after a crash, the next fleetd still knows these starts and repeats no operator command.
       writeCheckpoint(starts, orders)
       await checkpointer.flushed()
     }

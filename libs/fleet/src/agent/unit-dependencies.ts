@@ -1,7 +1,4 @@
-/**
- * Reads systemd dependencies and triggers from unit files, so that the agent can predict what a start or stop affects.
- * Pure.
- */
+/** Reads dependencies and triggers from unit files, so the agent can predict what a start or stop affects. Pure. */
 
 import { expandFleetSpecifiers, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import type { UnitRuntimeState } from '@cluster/unit-manager'

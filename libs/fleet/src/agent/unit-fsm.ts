@@ -59,7 +59,7 @@ export type ManagedUnit = {
   readonly takenOrder?: string | undefined
   /** An operator's start, stop or restart that is still pending. It is kept here because its key may expire first. */
   readonly dueOrder?: PendingUnitCommand | undefined
-  /** The fenced `AtMostOne=true` unit may run again, and its dependents were already marked for a restart. */
+  /** The `AtMostOne=true` unit has its lock again, and its dependents were already marked for a restart. */
   readonly isResumed?: true | undefined
 }
 
@@ -78,7 +78,7 @@ type Observed = {
 
 type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentStep; readonly reason: UnitFailureReason }
 
-/** Everything that can happen to a unit. `order` is the ID of the order that a step carried out. */
+/** The events of a unit's state machine. `order` is the ID of a one-time start, stop or restart command. */
 export type UnitEvent =
   // Observations of systemd and the registry.
   | { readonly type: 'adopted'; readonly lifecycle: Lifecycle }
@@ -132,7 +132,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
         ? { ...afterRefusal(unit, retry), startJob: { ...unit.startJob, kind: 'finished' } }
         : unit,
     )
-    // The planner starts every unit that should be launched and is only loaded.
+    // Set an interrupted unit back to `loaded`, so that the planner starts it again.
     .with({ type: 'interrupted' }, () =>
       unit.lifecycle.kind === 'launched' && unit.startJob.kind !== 'queued'
         ? { ...unit, lifecycle: { kind: 'loaded', hash: unit.lifecycle.hash } }
@@ -169,7 +169,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     }))
     .with({ type: 'stopped' }, ({ isTargetLaunched, order }) => ({
       ...afterStop(unit),
-      // A stop order does not change the target state. The unit stays `launched`, or the planner would start it again.
+      // A one-time stop keeps the target state. The unit stays `launched`, or the planner would start it again.
       lifecycle:
         order !== undefined && isTargetLaunched ? unit.lifecycle : { kind: 'loaded', hash: unitFileHashOnDisk(unit) },
       takenOrder: order ?? unit.takenOrder,
@@ -188,7 +188,7 @@ export const unitFileHashOnDisk = ({ lifecycle }: ManagedUnit): string | undefin
 export const unitFileHashAtLaunch = ({ lifecycle }: ManagedUnit): string | undefined =>
   lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
 
-/** The key that a back-off counts failures for. An unload has its own, so that a unit that cannot start leaves at once. */
+/** The key under which a step's failures are counted. Unloads have their own, so failed starts delay none. */
 export const backOffKeyOf = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 

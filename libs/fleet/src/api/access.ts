@@ -1,6 +1,6 @@
 /**
- * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller on
- * the unix socket has all rights. The authorization rules are `fleetRules` in `@cluster/auth`.
+ * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller
+ * on the unix socket has all rights. The authorization rules are `fleetAccessRules` in `@cluster/auth`.
  */
 
 import { type FleetAccess, type Principal, parseAuthorization, validateFleetRole } from '@cluster/auth'

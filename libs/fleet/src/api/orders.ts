@@ -57,7 +57,7 @@ async function whyUndeliverable(
   if (unit.machine !== undefined && !unit.requirements.global) {
     return machines.has(unit.machine) ? undefined : `machine ${unit.machine}, which has ${name}, is lost`
   }
-  // A scheduled unit that is loaded somewhere but has no placement is being moved; its next machine takes the order.
+  // A unit that is loaded somewhere but has no placement is being moved; its next machine runs the command.
   for (const id of reportingMachines) if (await isListed(id)) return undefined
   return `no machine has ${name}: "fleetctl why ${name}" shows the reason`
 }

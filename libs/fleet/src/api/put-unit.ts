@@ -39,7 +39,7 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
   const unit = checkUnit(call.name, [{ path: call.name, text }])
   if (!unit.ok) return errorReply(400, renderUnitProblem(unit.error))
   const { options } = unit.value
-  // In a request, no options mean "keep the content".
+  // Refuse a unit file without options: `writeUnit` would take an empty list to mean "keep the content".
   if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
   const outcome = await writeUnit(context, call, { options, targetState: targetState ?? '' })
   return outcome.ok ? outcome.value : outcome.error

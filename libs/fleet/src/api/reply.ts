@@ -50,7 +50,7 @@ export function encodeRouteResponse({ reply }: Route, result: unknown): HttpResp
   if (reply === undefined || value === undefined) {
     return { status, headers: status === 204 ? headers : [['Content-Length', '0'], ...headers] }
   }
-  // `RouteHandler` demands an `HttpBody` from the handler of a route with a media type.
+  // The cast is safe: if a route declares a media type, its handler's type requires an `HttpBody`.
   if (typeof reply === 'string')
     return { status, headers: [['Content-Type', reply], ...headers], body: value as HttpBody }
   return { status, headers: [jsonContentType, ...headers], body: renderGoJson(encodeWire(reply, value)) }

@@ -57,7 +57,7 @@ const table = Object.entries<Route>(routes).map(
   ([name, route]): Entry => ({
     route,
     pattern: new RegExp(`^${route.path.replace('{name}', '([^/]+)')}$`),
-    // `handlers` has the keys of `routes`, and `decodeInput` gives each handler the input of its own route.
+    // The casts are safe: `handlers` has the keys of `routes`, and each handler gets its own route's input.
     handler: handlers[name as keyof typeof handlers] as Entry['handler'],
   }),
 )

@@ -50,7 +50,7 @@ export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ sto
   return await replyToChange(store.remove(id, { isForced }))
 }
 
-/** The store has the last word: it checks each change against the membership to which it is applied. */
+/** Turns the result of a membership change into a reply. The store itself validates each change. */
 async function replyToChange(change: Promise<void>): Promise<ErrorReply | undefined> {
   try {
     await change

@@ -74,10 +74,7 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
   return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
 }
 
-/**
- * After a resync every key counts as changed and deletions are not reported, so the real changes are taken from the
- * views.
- */
+/** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */
 function newsOfResync(change: RegistryChange, before: ClusterView['states'], { states }: ClusterView): RegistryChange {
   const keys = change.keys.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
@@ -90,7 +87,7 @@ function newsOfResync(change: RegistryChange, before: ClusterView['states'], { s
   return { ...change, keys }
 }
 
-/** Records the revision of each changed unit and machine. Returns whether any assignment may be affected. */
+/** Records the revision of each changed unit and machine. Returns whether a machine's unit list may change. */
 function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()

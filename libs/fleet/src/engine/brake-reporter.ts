@@ -39,8 +39,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
           if (written.ok) onWrite(written.value)
         }
       }
-      // An operator's release of the reschedule brake applies to a lost machine only until it returns or has no units
-      // left.
+      // An operator's release of the reschedule brake covers a lost machine until it returns or has no units.
       const release = view.brakeRelease
       if (release === undefined) return
       const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))

@@ -1,9 +1,8 @@
 /**
  * State of the reschedule brake, which keeps units in place when many machines are lost at once: when machines
- * vanished,
- * which moves were made, and which lost machines are held. Their units stay until the machines return or an operator
- * releases the brake. If only some return, the others are evaluated again after one window. A new leader takes over the
- * held machines from the registry. Pure; time is an argument.
+ * vanished, which moves were made, and which lost machines are held. Their units stay until the machines return
+ * or an operator releases the brake. If only some return, the others are evaluated again after one window. A new
+ * leader takes over the held machines from the registry. Pure; time is an argument.
  */
 
 import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
@@ -26,7 +25,7 @@ export type BrakeVerdict = {
   readonly withheld: ReadonlySet<string>
   /** Lost machines that units may leave from now on. */
   readonly letGo: readonly string[]
-  /** `as-before`: keep the published record, because the loss of the held machines is not confirmed at the moment. */
+  /** The brake state to publish. `as-before`: keep the stored one, as the machines' loss is unconfirmed now. */
   readonly state: { readonly kind: 'idle' | 'as-before' } | { readonly kind: 'held'; readonly reason: BrakeReason }
   /** Whether an operator has allowed units to move off a lost machine on which the brake kept them. */
   readonly wasReleased: boolean
@@ -110,8 +109,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
       if (held.size === 0) returnedAtMs = undefined
       const isStanding =
         braked.some((id) => held.has(id)) && (returnedAtMs === undefined || nowMs - returnedAtMs < policy.windowMs)
-      // Adjusts loss times: a machine that is already braked counts as lost now, one that an operator released as long
-      // ago.
+      // Loss times for the brake: a machine that it holds counts as lost now, a released one as long ago.
       const adjusted = (id: string, atMs: number): number =>
         released.has(id) ? Number.NEGATIVE_INFINITY : held.has(id) ? nowMs : atMs
       const history = { lostAtMs: new Map(Array.from(lostAtMs, ([id, atMs]) => [id, adjusted(id, atMs)])), movedAtMs }
@@ -120,8 +118,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
       if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
       }
-      // A machine that an operator has released counts toward neither of the brake's limits: lost machines and moved
-      // units.
+      // A machine that an operator has released counts toward neither brake limit: lost machines, moved units.
       const tasks = (previewed?.tasks ?? []).filter(
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )

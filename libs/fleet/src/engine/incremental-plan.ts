@@ -43,7 +43,7 @@ export const schedulableClusterState = (view: ClusterView, mayBeAlive: Iterable<
 export function createIncrementalPlan(policy: Policy) {
   let planner: Planner | undefined
   let view: ClusterView | undefined
-  /** The machines as the planner knows them. `away` is a machine that may be alive. */
+  /** The machines as the planner knows them. `away`: not registered, but its loss is not confirmed. */
   let told = new Map<string, Machine | 'away'>()
   const dirtyMachines = new Set<string>()
   /** Units to compare with the planner's model, including those of the last tasks. */

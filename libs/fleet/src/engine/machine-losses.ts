@@ -19,10 +19,7 @@ export type MachineLoss = {
  */
 export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: number; deletedGraceMs: number }) {
   const losses = new Map<string, MachineLoss>()
-  /**
-   * The time from which the expiry or deletion of its key proves a machine lost; `undefined` after a recent store
-   * outage.
-   */
+  /** When its key's expiry or deletion proves a machine lost; `undefined` after a recent store outage. */
   const certainFromMs = (machine: string): number | undefined => {
     const loss = losses.get(machine)
     if (loss?.healthySinceMs === undefined || loss.atMs - loss.healthySinceMs < ttlMs) return undefined

@@ -47,11 +47,11 @@ export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {
       const written = await keyOf(claim).put(textOf(claim), { onlyIf, ttlSeconds, signal })
       if (!written.ok) return { kind: 'taken' }
       const { entries } = await kv.range(keyspace.claims(claim.unit), signal)
-      // A result without this write came from a store member that lags behind.
+      // If the read lacks the lock key just written, it came from a store member that lags behind.
       if (!entries.some(({ value }) => value === textOf(claim))) return { kind: 'taken' }
       const rival = rivalAmong(entries, claim)
       if (rival === undefined) return { kind: 'held' }
-      // Keep a key that existed before this attempt, because it may still protect a running unit.
+      // Keep a lock key that existed before this attempt, because it may still protect a running unit.
       if (own === undefined) await release(claim, signal)
       return { kind: 'taken', machine: rival }
     },

@@ -81,7 +81,7 @@ export type ClusterView = {
   readonly engineVersion: number
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
-  /** The decoded values of the keys that are declared with `isRecord`. */
+  /** The decoded values of simple registry keys: those that `keys.ts` declares with `isRecord`. */
   readonly records: DecodedRecords
   readonly problems: readonly InvalidRegistryKey[]
 }

@@ -83,7 +83,7 @@ export type AccessRules = {
 }
 
 const userSchema = v.object({
-  /** Role names, as `fleetRules` of `@cluster/auth` defines them. */
+  /** Role names, as `fleetAccessRules` of `@cluster/auth` defines them. */
   roles: v.fallback(sanitizedLinesSchema(), []),
   /** SHA-256 of the user's token, in hex digits. */
   tokenHash: absentIfInvalid(v.string()),
@@ -141,10 +141,7 @@ export const decodeJobObject = (value: string): Decoded<JobObject> =>
     hash: unitHash.map((byte) => hexBytes[byte]).join(''),
   }))
 
-/**
- * Encodes the value of `machines/ID/object`, with sorted metadata keys. The original fleet ignores our additional
- * fields.
- */
+/** Encodes the value of `machines/ID/object`, with sorted metadata keys. fleet 1.0 ignores our extra fields. */
 export const encodeMachine = (machine: MachineObject): string =>
   renderGoJson({
     ID: machine.id,
@@ -287,10 +284,7 @@ const cordonSchema = caseInsensitiveObjectSchema({ drain: booleanOrFalseSchema }
 
 export const decodeCordon = (value: string): Decoded<Cordon> => parseStoredJson(cordonSchema, value)
 
-/**
- * Published while the engine keeps units on lost machines after a mass loss. `sinceMs` is wall-clock time. Not in
- * fleet.
- */
+/** Published while the engine keeps units on lost machines. `sinceMs` is wall-clock time. Not in fleet. */
 export type RescheduleBrakeState = BrakeReason & { readonly sinceMs: number }
 
 /** Encodes the value of `brake/held`. */
@@ -329,11 +323,11 @@ export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => pars
  */
 export type MachineAssignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
 
-/** Encodes the value of `PREFIX-slices/ID/notice`. */
+/** Encodes the list of units that one machine must read: the value of `PREFIX-slices/ID/notice`. */
 export const encodeMachineAssignment = ({ machine, units }: MachineAssignment): string =>
   JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
 
-/** Returns `undefined` for an invalid value, which counts as no assignment. */
+/** Decodes the list of units that one machine must read; `undefined` if invalid, which counts as no list. */
 export function decodeMachineAssignment(value: string): MachineAssignment | undefined {
   const assignment = parseStoredJson(assignmentSchema, value, registryLimits.unitLengthMax)
   if (!assignment.ok) return undefined

@@ -46,9 +46,8 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     },
 
     /**
-     * Narrows an operator's release of the reschedule brake to these machines and renews its TTL, or deletes it if
-     * there
-     * are none. The write applies only if the stored value is still `before`.
+     * Narrows an operator's release of the reschedule brake to these machines and renews its TTL, or deletes
+     * it if there are none. The write applies only if the stored value is still `before`.
      */
     narrowBrakeRelease(before: BrakeRelease, machines: readonly string[], signal?: AbortSignal) {
       const key = keys.brakeRelease()
@@ -69,7 +68,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     swapAssignment: (machine: string, before: Revision | undefined, after: string | undefined, signal: AbortSignal) =>
       keys.assignment(machine).set(after, { onlyIf: atRevision(before), signal }),
 
-    /** Deletes a text, unless it was written again after `revision`. */
+    /** Deletes the stored unit file with this hash, unless it was written again after `revision`. */
     removeText: (hash: string, revision: Revision, signal?: AbortSignal) =>
       keys.unitText(hash).delete({ onlyIf: atRevision(revision), signal }),
     /** Deletes keys that belong to no unit. A key that was written again is kept, because its unit is being created. */

@@ -108,9 +108,8 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
   return {
     forget: () => units.clear(),
     /**
-     * Reads again each unit whose cached copy is older than the revision that the leader lists for it. It reads one at
-     * a
-     * time, because a thousand machines may do so at once.
+     * Rereads each unit whose cached copy is older than the revision that the leader lists for it. It reads
+     * one at a time, because a thousand machines may do so at once.
      */
     async read(update: PrefixView): Promise<PrefixView> {
       const isRewound = update.resync && update.revision < mirror.revision()
@@ -137,8 +136,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       const parts = [...units.values(), ...own]
       const revision = toRevision(Math.max(update.revision, ...parts.map((part) => part.revision)))
       const change = mirror.applySnapshot({ revision, entries: parts.flatMap(({ entries }) => entries) })
-      // The watch does not see this machine's own writes, so they may have expired unnoticed. Report these keys as
-      // changed.
+      // The watch misses this machine's own writes, which may have expired unnoticed. Report them as changed.
       const written = due.flatMap((name) => [keyspace.unitState(name, machine), keyspace.ended(name)])
       const changedKeys = new Set([...change.changedKeys, ...written])
       return { ...change, kind: 'view', entries: mirror.entries, changedKeys, resync: isRewound }

@@ -23,7 +23,7 @@ export function createKeyClient<Writer extends KeyWriterRole>(
   const own = keyDeclarations.filter(([, { writers }]) => writers.includes(by))
   const handles = own.map(([name, { path, codec }]) => {
     const keyOf = compileKeyTemplate(prefix, path)
-    // `KeyClient` takes each key's value type from the same declaration as this codec.
+    // The cast is safe: `KeyClient` takes each key's value type from the same declaration as this codec.
     return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec as Codec<never>)]
   })
   return Object.fromEntries(handles)

@@ -15,11 +15,11 @@ export type KeyWriterRole = 'api' | 'engine' | 'agent'
 /** A loop that runs a round when a key changes. */
 export type KeyWatcherRole =
   | 'engine'
-  /** The agent of the machine that the key's unit belongs on or, if it names no unit, of the machine that it names. */
+  /** The agent of the unit's machine or, for a key without a unit, of the machine that the key names. */
   | 'agent'
   /** Every agent that postpones a unit's start until something changes on another machine. */
   | 'waiting-agent'
-  /** The leader's writer of assignments, which makes machines with `agent_view = slice` read the key. */
+  /** The leader's loop that tells machines with `agent_view = slice` which units to read again. */
   | 'assignments'
 
 /** Converts between a value and its stored text. */
@@ -37,7 +37,7 @@ export type KeyDeclaration = {
   readonly codec: { readonly encode: (value: never) => string; readonly decode: Codec<unknown>['decode'] }
   /** Checked by the compiler: `createKeyClient` offers each writer only its own keys. */
   readonly writers: readonly KeyWriterRole[]
-  /** Checked by the store, for machines with an agent's certificate; `{machine}` must be their own. Absent: read-only. */
+  /** The writes that the store allows an agent's certificate, for its own `{machine}` only. Absent: none. */
   readonly agentMay?: Omit<AgentStorePermission, 'key' | 'read'>
   readonly wakes?: readonly KeyWatcherRole[]
   /** Keeps the decoded values in `ClusterView.records`. Units, machines and states have views of their own. */
@@ -238,7 +238,7 @@ export const registryKeys = {
 
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
 export const registryDirectories = {
-  /** All keys of a unit except its text, states and claims. */
+  /** All keys of a unit except its unit file, published states and `AtMostOne` locks. */
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },
   claims: { path: '/claims/{unit}' },

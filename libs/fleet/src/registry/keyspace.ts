@@ -56,7 +56,7 @@ for (const [, { kind, path }] of keyDeclarations) {
 function parseKey(segments: readonly string[]): ParsedKey {
   for (const { kind, match } of matchers.get(segments[0] ?? '') ?? []) {
     const params = match(segments)
-    // `ParsedKey` is computed from the same kinds and paths as the matchers.
+    // The cast is safe: the type `ParsedKey` is derived from the same key declarations as the matchers.
     if (params !== undefined) return segments.every(isValidKeySegment) ? ({ kind, ...params } as ParsedKey) : unknown
   }
   return unknown

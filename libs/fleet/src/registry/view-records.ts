@@ -1,4 +1,4 @@
-/** The decoded values of all keys that are declared with `isRecord`. Such a key needs no code of its own in the view. */
+/** Decodes the simple registry keys, which `keys.ts` marks with `isRecord`, using only their declared codecs. */
 
 import type { KvEntry } from '@cluster/kv'
 import { type DecodedRecords, keyDeclarations } from './keys.ts'
@@ -11,13 +11,13 @@ export function createSimpleKeyDecoder({ usable }: InvalidKeyTracker) {
     isRecord ? [{ name, kind, codec, values: createSnapshotMap<string, unknown>() }] : [],
   )
   return {
-    /** Applies the current entry of a key; `undefined` means deleted. Ignores kinds that are no records. */
+    /** Applies the current entry of a key; `undefined` means deleted. Ignores keys without `isRecord`. */
     take({ kind, ...params }: ParsedKey, entry: KvEntry | undefined): void {
       const table = tables.find((each) => each.kind === kind)
       if (table === undefined) return
       table.values.set(Object.values(params).join('/'), entry && usable(entry, table.codec.decode))
     },
-    // Each table holds what the codec of the same declaration has returned.
+    // The cast is safe: each table holds the values that its key's declared codec has decoded.
     snapshot: (): DecodedRecords =>
       Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as DecodedRecords,
   }

@@ -154,7 +154,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       units: units.snapshot(),
       unreadableUnits: unreadableUnits.snapshot(),
     }),
-    /** Keys of units that have no object. */
+    /** Leftover keys under `job/NAME/` of units whose `object` key does not exist. */
     leftovers: (at: (key: Key) => KeyRevision): ClusterView['leftovers'] =>
       new Map(
         Array.from(leftoverUnits, (unit) => {

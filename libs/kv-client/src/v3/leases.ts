@@ -116,7 +116,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
   /** Deletes keys that were not refreshed within their TTL. The shared lease would otherwise keep them alive. */
   const removeOverdue = async ({ members: keys, renewedMs, ttlSeconds }: Group, nowMs: number): Promise<void> => {
     const ttlMs = ttlSeconds * 1000
-    // This client missed a whole TTL, so every key looks overdue. Give them all another TTL to be refreshed.
+    // This client did not renew the lease for a whole TTL, so all its keys look expired. Give each another TTL.
     if (nowMs - renewedMs > ttlMs) for (const member of keys.values()) member.askedMs = nowMs
     const overdue = [...keys].filter(([, { askedMs }]) => nowMs - askedMs > ttlMs)
     const remove = async ([key, member]: readonly [Key, Member]): Promise<void> => {

@@ -62,8 +62,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       throw new KvError('kv/unavailable', `${endpoint} ended the watch`)
     } catch (failure) {
       if (signal.aborted) return
-      // No endpoint was chosen yet, so the error is from `checkHistory` (the compaction check), which tried every
-      // member.
+      // Without an endpoint, the error is from the compaction check, which has already tried every member.
       if (endpoint === undefined) throw failure
       const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
       if (!(error instanceof KvError) || isFinal(error)) throw error

@@ -8,10 +8,9 @@ import type { Command, Compare, Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
 /**
- * Returns the function that checks a client's requests, or undefined if the client is unrestricted. That function
- * returns the reason for denying a request, or undefined. Keys and values are byte strings. While auth is enabled, a
- * keys
- * request with a password has its user's rights instead.
+ * Gives the access check for one client, or undefined if it is unrestricted. The check returns the reason for denying a
+ * request, or undefined. Keys and values are byte strings. While auth is enabled, a `/v2/keys` request with a password
+ * has its user's rights instead.
  */
 export type ClientAccessFilter = (
   client: Pick<Exchange, 'peer' | 'method'>,

@@ -8,7 +8,7 @@ import type { Timers } from '@cluster/replica/parts'
 const perTurn = 16
 const pauseMs = 16
 
-/** Sent responses are removed from the front of the queue once there are this many. */
+/** Delayed responses to failed logins are removed from the queue's array once this many have been sent. */
 const forgottenFrom = 1024
 
 export type AuthFailureThrottleOptions = { readonly timers: Pick<Timers, 'after'>; readonly monotonicMs: () => number }

@@ -29,8 +29,7 @@ export interface Authorizer {
   /**
    * For watches: returns a function that tells whether the current users, roles and auth flag still allow the access.
    * Call it synchronously with `check`. It never hashes, so it returns false after a password change, and for a
-   * password
-   * that was sent while auth was disabled.
+   * password that was sent while auth was disabled.
    */
   holdRights(exchange: Exchange, access: RequiredAccess): () => boolean
 }

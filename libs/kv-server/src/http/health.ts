@@ -14,7 +14,7 @@ const nothingToDo: Command = { kind: 'sync', timeMs: 0 }
 
 /** @param timeoutMs how long the probe's no-op log entry may take to be applied */
 export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs = 1000): RouteHandler {
-  /** The probes that wait for the pending entry. Concurrent probes share one. */
+  /** The `/health` requests that wait for the no-op log entry to commit. Concurrent requests share one entry. */
   let waiting: ((isHealthy: boolean) => void)[] | undefined
 
   const probe = (round: readonly ((isHealthy: boolean) => void)[]): void => {

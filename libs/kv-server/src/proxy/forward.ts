@@ -115,7 +115,7 @@ function requestHeaders(exchange: Exchange, self: string): HttpHeaders {
   return [...passedOn(exchange.headers()), ...from, appended('Via', self)]
 }
 
-/** Rejects only before anything was sent to the client. */
+/** Relays a member's response to the client. Rejects only if nothing has been sent to the client yet. */
 async function passBack(
   { status, headers, body }: FetchResponse,
   exchange: Exchange,

@@ -77,8 +77,7 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   }
 
   const watch = (exchange: Exchange, key: ByteString, path: StorePath, request: WatchRequest): void => {
-    // The key is rebuilt from `path`, which the watch retains anyway. `key` is a substring of the request headers, and
-    // would keep all of them in memory.
+    // Rebuild the key from `path`: `key` is a slice of the request headers, which a long watch would keep in memory.
     const held = key === '/' || (request.isRecursive && endsWithSlash(key)) ? `${path.slice(2)}/` : path.slice(2)
     const access = { kind: 'key', key: held, isWrite: false, isRecursive: request.isRecursive } as const
     watches.begin(exchange, path, request, authorizer.holdRights(exchange, access))

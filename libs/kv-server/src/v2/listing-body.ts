@@ -21,7 +21,7 @@ type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boo
 export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): ChunkedResponseBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'
-  /** The JSON that follows a long value. */
+  /** The JSON text to write after the last chunk of a large value. */
   let valueEnd = ''
   /** The first bytes of a UTF-8 character that continues in the next piece. */
   let unfinished = ''

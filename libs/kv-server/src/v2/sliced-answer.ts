@@ -1,8 +1,7 @@
 /**
  * Streams the responses for large directories and values. The store returns them in chunks, which are sent no faster
- * than the client reads. An open read keeps old versions of keys in memory, so there are limits: only a few run at
- * once,
- * the others wait, and a client that stops reading is disconnected.
+ * than the client reads. An open read keeps old versions of keys in memory, so only a few run at once, the others wait,
+ * and a client that stops reading is disconnected.
  */
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'

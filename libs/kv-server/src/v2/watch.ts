@@ -41,7 +41,7 @@ const watchersPerTurn = 500
 /** The byte limit for one turn, because the kernel may copy megabytes for each socket. */
 const bytesPerTurn = 4 * 2 ** 20
 
-/** The queues are drained after this many events in one turn, well before their limit of 100. */
+/** Watchers' event queues, which overflow at 100, are drained after this many events in one event loop turn. */
 const eventsPerRelief = 50
 
 /**
@@ -50,7 +50,7 @@ const eventsPerRelief = 50
  */
 const pendingMax = 1000
 
-/** No more events are added to a batch once it has this size. */
+/** A `batch=true` watch response gets no more events once it has this size. */
 const batchBytes = 256 * 1024
 
 /** The state of one open watch request. */
@@ -80,7 +80,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
   let isScheduled = false
   /** The bytes written to watch clients in this event loop turn. */
   let writtenBytes = 0
-  /** The store index when no watcher last had events to send, or when `relieve` last drained the watchers' queues. */
+  /** The store index at which all watchers' event queues were last empty or drained. */
   let relievedAt = 0
 
   const close = (reader: Reader): void => {
@@ -103,7 +103,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
     reader.written = 0
   }
 
-  /** Ends a long poll. A batch has one event per line. A long event is sent alone, because its buffer is shared. */
+  /** Answers a long-poll watch; with `batch=true`, one event per line. A large event is always sent alone. */
   const answerWith = (reader: Reader, first: StoreEvent): void => {
     close(reader)
     let body = bodies.sharedOf(first)

@@ -108,8 +108,7 @@ export class SlabAllocator {
     const used = (words[at + page.used] ?? 0) - 1
     words[at + page.used] = used
     if (used === cellsOf(words[at + page.cellUnits] ?? 1) - 1) this.#link(number, sizeClass)
-    // Keep the last page of a size class even if empty, so that setting and deleting one key does not churn the page
-    // pool.
+    // Keep a size class's last page even if empty, or setting and deleting one key would churn the page pool.
     if (used === 0 && (this.#open[sizeClass] !== number || words[at + page.next] !== 0)) {
       this.#unlink(number, sizeClass)
       this.#returnPage(number)

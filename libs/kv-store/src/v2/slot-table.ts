@@ -7,25 +7,16 @@ import { KvStoreError } from '../errors.ts'
 /** The index of a node in the table; 0 means no node. */
 export type NodeSlot = number
 
-/**
- * The offsets of the 32-bit fields in a node's slot. Directories, removed nodes and old MVCC versions reuse some
- * fields.
- */
+/** The offsets of the 32-bit fields in a tree node's fixed-size record (slot). Some fields have several uses. */
 export const slotFieldOffset = {
   /** The parent directory. In an old MVCC version of a node: the current node. */
   parent: 0,
   /** Siblings, in the order in which they were added. */
   next: 1,
   previous: 2,
-  /**
-   * The next node in the same hash bucket. Also links the garbage queue (removed nodes, old MVCC versions) and the free
-   * list.
-   */
+  /** The next node in the same hash bucket. For unused nodes, the next in the garbage queue or the free list. */
   hashNext: 3,
-  /**
-   * Hash of (parent, name). Reused: a removed node stores its MVCC removal epoch, an old version its deadline (words 4,
-   * 5).
-   */
+  /** Hash of (parent, name). A removed node stores its MVCC removal version here; an old node version, its deadline. */
   hash: 4,
   nameRef: 5,
   /** The name's length in the low 24 bits, and `slotFlag` in the high 8. */

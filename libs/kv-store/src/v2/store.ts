@@ -468,7 +468,7 @@ export class TreeStore implements Store {
           if (tree.walk(below) !== 0) this.#hub.notifyRemoved(event, below)
         }
       }
-      // `#publish` notifies again, so a streaming watch on this node gets the event twice, as in etcd
+      // As in etcd, a streaming watch on the removed node gets the event twice: here and in `#publish`
       // (watch-stream-twice.json).
       this.#hub.notifyRemoved(event, path)
     }

@@ -62,10 +62,7 @@ export class Tree {
   #epoch = 0
   #reclaimHead: NodeSlot = 0
   #reclaimTail: NodeSlot = 0
-  /**
-   * Where `reclaim` resumes freeing a deleted subtree: a descendant of the first queued node, or 0 for that node
-   * itself.
-   */
+  /** Where the incremental freeing of a deleted subtree resumes: one of its nodes, or 0 for its root. */
   #reclaiming: NodeSlot = 0
 
   constructor({ codec, hashSeed }: TreeOptions) {

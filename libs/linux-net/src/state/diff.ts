@@ -224,7 +224,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
   const upsert: NetworkCommand[] = []
   const remove: NetworkCommand[] = []
   const refusals: OwnershipConflict[] = []
-  /** For each route key, the observed route that stays or is replaced. */
+  /** For each route key (destination and metric), the observed route that the plan keeps or replaces. */
   const settled = new Map<string, Route | undefined>()
   const deleted = new Set<Route>()
   for (const route of desired.routes) {
@@ -246,7 +246,7 @@ function diffRoutes(scope: Scope): Changes & Pick<NetworkPlan, 'refusals'> {
     // `ip route replace` changes only the first route with this destination and metric, and leaves the others.
     settled.set(key, match ?? first)
     if (match !== undefined) continue
-    // Delete duplicates first: after the replace, a delete by this gateway would hit the new route.
+    // Delete duplicate routes first: after `ip route replace`, a delete by this gateway would hit the new route.
     for (const twin of more) {
       if (twin.gateway !== route.gateway || !isOurRoute(twin, networks, kept, ownership)) continue
       upsert.push({ kind: 'delete-route', route: twin })

@@ -95,10 +95,7 @@ export function isOurRoute(
 const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string | undefined): boolean =>
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 
-/**
- * The existing routes, such as upstream flanneld's, that we take over through `adoptedProtocols`, for the caller to
- * log.
- */
+/** The existing routes (such as upstream flanneld's) taken over through `adoptedProtocols`, for logging. */
 export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: Ownership): readonly Route[] {
   const networks = parsePrefixes(ownership.networks)
   const { adoptedProtocols: _, ...own } = ownership

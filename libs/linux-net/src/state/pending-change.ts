@@ -1,10 +1,7 @@
 /** Coalesces change notifications for one consumer. */
 import type { KernelChange } from './kernel.ts'
 
-/**
- * Holds at most one undelivered kernel change notification. Two merge into one, of kind `unknown` if their kinds
- * differ.
- */
+/** Holds at most one undelivered kernel change notification. Two of different kinds merge into `unknown`. */
 export class KernelChangeCoalescer {
   #waiting: KernelChange | undefined
   #wake: () => void = () => undefined

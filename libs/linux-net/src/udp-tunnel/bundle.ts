@@ -143,8 +143,7 @@ export class GroCoalescer {
   #continues(at: number): boolean {
     const view = this.#view
     const first = this.#firstAt
-    // These fields must equal the first packet's: version, header length, TOS, flags, TTL, protocol, addresses and
-    // ports.
+    // To merge, IP version, header length, TOS, flags, TTL, protocol, addresses and ports must equal the first's.
     if (view.getUint16(at) !== view.getUint16(first)) return false
     if (view.getUint16(at + 6) !== view.getUint16(first + 6)) return false
     if (view.getUint16(at + 8) !== view.getUint16(first + 8)) return false

@@ -67,7 +67,7 @@ const readBytesMax = vnetHeaderBytes + 0x10000
 const readAreaBytes = 8 * readBytesMax
 /** The maximum number of device reads in one burst. A full buffer ends the burst earlier. */
 const readsMax = 64
-/** The sender flushes at this many messages, so that the peer can start on them while the burst continues. */
+/** Outgoing datagrams are flushed at this many queued `sendmmsg` messages, so that the peer can start on them. */
 const pendingMax = 16
 const datagramsMax = 32
 const datagramBytesMax = 0x10000
@@ -147,7 +147,7 @@ export class DataPlane {
   /** Moves packets until it is stopped. Throws when the device is gone. */
   run(control: DataPlaneControl): void {
     const { view, base } = this.#arena
-    // Start at 0, so that requests made before the loop started are seen.
+    // The last value of the main thread's request counter that was handled. 0, so that earlier requests count too.
     let seen = 0
     let isDeviceReady = true
     let isSocketReady = true

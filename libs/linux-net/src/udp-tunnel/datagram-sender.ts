@@ -153,8 +153,7 @@ export class DatagramSender {
       }
       const isCut = view.getUint32(this.#messagesAt + next * mmsghdrBytes + mmsghdrFieldOffsets.controlBytes, true) > 0
       if (isCut && isSegmentationError(errno)) {
-        // If the device lacks segmentation offload, stop using it. For other errors, send only this message packet by
-        // packet.
+        // Without segmentation offload, stop using UDP_SEGMENT. On other errors, resend only this message unbatched.
         if (errno === EIO || errno === EOPNOTSUPP) this.#isSegmenting = false
         this.#sendSingly(next)
       } else this.#counters.drop('refused', this.#segments[next] ?? 0)
@@ -180,7 +179,7 @@ export class DatagramSender {
     this.#messages = index + 1
     this.#openPeer = peer
     this.#openSize = size
-    // Set the segment size now; it is used only if more packets join the message.
+    // Set the UDP_SEGMENT size now; it takes effect only if more packets are added to this `sendmmsg` message.
     arena.view.setUint16(this.#controlsAt + index * cmsgSpaceBytes + 16, size, true)
   }
 

@@ -16,10 +16,7 @@ export const readIpDestination = (view: DataView, at: number): number => view.ge
 /** Flags and offset: 0x4000 do not fragment, 0x2000 more fragments, the rest an offset in units of 8 bytes. */
 export const readIpFragmentField = (view: DataView, at: number): number => view.getUint16(at + 6)
 
-/**
- * Validates an IPv4 packet, and returns the drop reason if it is invalid. After it passes, all header fields are in
- * bounds.
- */
+/** The drop reason of an invalid IPv4 packet; `undefined` for a valid one, whose header is then within bounds. */
 export function packetDropReason(view: DataView, at: number, length: number): UdpTunnelDropReason | undefined {
   if (length < ipHeaderBytesMin) return 'truncated'
   if (view.getUint8(at) >>> 4 !== 4) return 'not-ipv4'

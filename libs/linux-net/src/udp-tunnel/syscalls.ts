@@ -160,8 +160,7 @@ export async function loadSyscalls(): Promise<TunnelSyscalls> {
       const hint = 'choose another port for all machines of the network, or stop what listens there'
       const descriptor = socket(familyIpv4, socketDatagram | openNonBlocking | openCloseOnExec, 0)
       if (descriptor < 0) throw failure('linux-net/udp-socket', 'cannot open a UDP socket', hint)
-      // Large buffers absorb packets while the thread is not scheduled. If the kernel refuses, the default size is
-      // used.
+      // Large socket buffers absorb packets while the thread is not scheduled. If refused, the default size stays.
       for (const option of [sendBufferForced, receiveBufferForced]) {
         setOption(descriptor, levelSocket, option, addressOfNumber(socketBufferBytes), 4)
       }

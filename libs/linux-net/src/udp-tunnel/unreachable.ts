@@ -10,10 +10,7 @@ import {
   readIpTotalLength,
 } from './ip-packet.ts'
 
-/**
- * The maximum size of a reply: 28 bytes of IP and ICMP headers, the original IP header (up to 56) and 8 bytes of
- * payload.
- */
+/** The largest ICMP reply: 28 bytes of headers, the original IP header (up to 56) and 8 bytes of payload. */
 export const icmpUnreachableBytesMax = 92
 
 const timeToLive = 8
@@ -21,7 +18,7 @@ const typeUnreachable = 3
 const multicastFirst = 0xe0000000
 
 /**
- * Writes the reply to the packet at `at`.
+ * Writes the ICMP "net unreachable" reply to the packet at offset `at`.
  * @param address the source address of the reply
  * @returns its length, or 0 if no reply is allowed: for ICMP, a later fragment or a 60-byte header (as in flannel), and
  *   for multicast or broadcast (RFC 1812 §4.3.2.7)

@@ -66,7 +66,7 @@ export function createApplyThreadComponents<Command, Outcome>(
   const snapshots = new SnapshotManager({
     ...context,
     membership,
-    // An unconfirmed wall clock must not get into a snapshot: every member that restores it would jump to that time.
+    // A snapshot stores only a time that the cluster has agreed on: a wrong local clock would spread to every restorer.
     nowMs: () => timeExchange.provedMs,
     measured: health.metrics.snapshotEnded,
   })

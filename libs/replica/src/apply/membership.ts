@@ -44,7 +44,7 @@ export class AppliedMembership {
   #lastAdditionIndex = 0
   #isRecovered = false
   #silent: readonly MemberId[] = []
-  /** The cluster's unique ID (incarnation) and member list as last sent to the consensus thread, to detect changes. */
+  /** The member list and cluster identity last sent to the Raft thread, serialized, so that only changes are sent. */
   #published: string | undefined
 
   constructor(context: ApplyContext, store: MembershipStore) {
@@ -66,7 +66,7 @@ export class AppliedMembership {
     return membersOf(this.#configuration)
   }
 
-  /** The entry that added the newest member. An older snapshot does not list that member, which would refuse it at restart. */
+  /** The index of the latest member addition. A snapshot sent to a follower must include it, to list that member. */
   get lastAdditionIndex(): number {
     return this.#lastAdditionIndex
   }
@@ -119,8 +119,7 @@ export class AppliedMembership {
     }
     if (requested === undefined) return
     this.#waiting.get(requested.ticket)?.(after.ok ? undefined : notCommitted('timeout'))
-    // While the log is replayed, a later `--force-new-cluster` entry may undo this member's removal, so it is checked
-    // afterwards.
+    // During log replay this member ignores its own removal, which a later `--force-new-cluster` entry may undo.
     if (this.#isRecovered && requested.change.kind === 'remove' && requested.change.id === identity().memberId)
       timers.after(removedExitDelayMs, () => fail(memberRemovedError()))
   }
@@ -143,7 +142,7 @@ export class AppliedMembership {
     this.publish()
   }
 
-  /** Sends the member list to the consensus thread if it has changed. If the ring is full, the next call sends it. */
+  /** Sends the member list to the Raft thread if it has changed. If its queue is full, the next call retries. */
   publish(): void {
     if (!this.#isRecovered) return
     const { view } = this

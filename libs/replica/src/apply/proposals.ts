@@ -82,7 +82,7 @@ export class ProposalQueue<Command, Outcome> {
     const { sender } = this.#options.pipeline
     if ((sender.isBusy && !sender.resume()) || this.#isHolding) return
     while (this.#unwritten !== this.#waiters.nextNumber && this.#writeNext()) {
-      // The loop condition does the writing.
+      // `#writeNext` in the loop condition writes each proposal.
     }
   }
 
@@ -98,7 +98,7 @@ export class ProposalQueue<Command, Outcome> {
     return waiter
   }
 
-  /** Fails the proposals up to this number, which the consensus thread no longer tracks. */
+  /** Fails the proposals up to this sequence number, which the Raft thread will no longer send or report on. */
   giveUp(number: number): void {
     this.#waiters.tell(this.#waiters.take(number), { kind: 'failed', failure: 'timeout-leader-lost' })
   }
@@ -155,10 +155,7 @@ export class ProposalQueue<Command, Outcome> {
     this.#waiters.forEachGone(madeUntilMs, (number) => this.#options.pipeline.withdrawn.add(number))
   }
 
-  /**
-   * Delays proposals after the event loop was blocked: the client of an old request may have closed, with its FIN still
-   * unread.
-   */
+  /** Delays proposals after an event loop stall, so that clients that disconnected meanwhile are noticed first. */
   #hold(): void {
     const { timers } = this.#options
     const release = (): void => {
@@ -184,7 +181,7 @@ export class ProposalQueue<Command, Outcome> {
       if (sizeMax > entryBytesMax) failure = 'too-large'
       else if (!this.#write(number, waiter, sizeMax)) return false
     } catch (error) {
-      // The ring is unaffected, because a record is committed to it only after encoding has succeeded.
+      // A failed encoding leaves nothing in the ring buffer, because the reserved space was not committed.
       failure = 'not-encodable'
       log.error('a write was refused: it cannot be encoded', { reason: describeError(error).join('; ') })
     }
@@ -224,8 +221,7 @@ export class ProposalQueue<Command, Outcome> {
       // Cancel first, then notify: once a caller knows of the timeout, its proposal must not be sent to the leader.
       pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
       this.#waiters.expire(cutoffMs)
-      // Very recent proposals are not cancelled, or clients that half-close their socket would fail in a healthy
-      // cluster.
+      // Spare very recent proposals: a client that half-closed its socket looks disconnected, but awaits its answer.
       this.#withdrawGone(time.nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return

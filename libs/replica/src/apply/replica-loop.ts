@@ -31,10 +31,7 @@ import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 /** After this long the loop yields to the application's other work. */
 const sliceMs = 4
 const housekeepingMs = 1000
-/**
- * A starting member sets its clock from a peer's answer only if the round trip was within this, or half an election
- * timeout.
- */
+/** The longest round trip for a clock sync with a peer at start; half an election timeout applies if that is longer. */
 const clockRoundTripMsMax = 500
 
 /**
@@ -413,8 +410,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** Called when this member has caught up with the log. It serves clients once its clock is synchronized too. */
   #onCaughtUp(electionMs: number): void {
     const { timeExchange } = this.#parts
-    // The `--force-new-cluster` entry is durable by now. After an earlier crash, the next start repeats it, which is
-    // harmless.
+    // Record that `--force-new-cluster` is done, now that its entry is durable. Repeating it after a crash is harmless.
     if (this.#options.isForcedNewCluster) this.#forceMarker?.set(true)
     timeExchange.learn(Math.max(clockRoundTripMsMax, electionMs / 2), () => {
       this.#state = 'serving'
@@ -476,8 +472,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     }
     this.#scheduleHousekeeping()
     if (!membership.isPublished) return
-    // During a snapshot restore, health reports from the consensus thread are not read, so known problems must not
-    // expire.
+    // Do not age out health warnings during a snapshot restore: the reports that renew them are not being read.
     if (!this.#isRestoring) health.problems.passSecond()
     health.compareHashes(this.opened.identity.memberId, membership.configuration.voters)
     const skewMs = this.#state === 'serving' ? skews.ownMs : undefined

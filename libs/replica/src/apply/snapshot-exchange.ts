@@ -42,7 +42,7 @@ type Incoming = {
 export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions
   readonly #outgoing = new Map<MemberId, Outgoing>()
-  /** For each follower, the snapshot chunk that it requested last, if that request was out of sequence. */
+  /** For each follower, the number of the snapshot chunk that it last requested out of order, to detect a repeat. */
   readonly #unanswered = new Map<MemberId, number>()
   #incoming: Incoming | undefined
   /** Set when storing a part has failed. The partial file is then lost, and the transfer must restart. */
@@ -63,9 +63,8 @@ export class SnapshotExchange {
   /** Handles a part from the leader. */
   receive(part: SnapshotPart): void {
     this.#queue('the snapshot of the leader cannot be stored', async () => {
-      // The transfer restarts only when the failed chunk arrives again, seconds later, so that a full disk is not
-      // retried
-      // in a tight loop.
+      // After a failed disk write, restart the transfer only when the leader resends the chunk, seconds later, so that
+      // a full disk is not retried in a tight loop.
       if (this.#mustBeginAgain && part.number > 0)
         return this.#options.askFor({ member: part.member, number: 0, atLeast: 0 })
       this.#mustBeginAgain = true
@@ -133,8 +132,7 @@ export class SnapshotExchange {
     if (outgoing.sent?.number !== number) {
       const { at, parts, next } = outgoing
       if (next.done === true) return
-      // The transfer is unregistered during the read. After a read error the iterator would look as if the snapshot had
-      // ended.
+      // Forget the snapshot transfer while a chunk is read, or a read error would later look like the end of the file.
       this.#outgoing.delete(member)
       outgoing.next = await parts.next()
       this.#outgoing.set(member, outgoing)
@@ -161,9 +159,8 @@ export class SnapshotExchange {
   async #begin(member: MemberId, at: LogPosition, firstPart: Uint8Array): Promise<void> {
     await this.#discardIncoming()
     const head = decodeSnapshotMetadata(firstPart)
-    // Snapshot metadata without a configuration means that its writer was the only member. The sender's ID is filled
-    // in,
-    // or the receiver would take itself for the only member.
+    // A snapshot without a Raft configuration was written by a one-member cluster. Fill in the sender's ID, or the
+    // receiver would take itself for that member.
     const configuration = head.configuration ?? singleMemberConfiguration(member)
     const writer = await this.#options.snapshots.create(at)
     this.#incoming = { at, writer, configuration, expected: 0 }

@@ -1,6 +1,6 @@
 /** Notices that the process was paused, or its event loop blocked, from a timer that fires late. */
 
-/** The timer fires once a second, so every stall of two seconds is noticed. */
+/** A longer gap between two ticks of the one-second timer means that the event loop was blocked. */
 const tickGapMsMax = 2000
 /** The requests that arrived during a stall are read within this time. */
 const backlogMs = 1000

@@ -6,9 +6,7 @@ import type { ApplyContext } from './context.ts'
 const askEveryMs = 100
 /** A starting leader asks its peers for the cluster time this often before it may derive it from their wall clocks. */
 const asksOfLeader = 3
-/**
- * If the wall clocks that answered disagree, a starting leader asks this many times for those of the remaining voters.
- */
+/** How often a starting leader asks the remaining voters for their wall clocks if those it has so far disagree. */
 const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
@@ -18,7 +16,7 @@ export class ClusterClockSync {
   #start: { readonly answerMsMax: number; readonly onKnown: () => void } | undefined
   #isKnown = false
   #asks = 0
-  /** For each member that does not know the cluster time: a lower bound of its wall clock minus the local monotonic clock. */
+  /** For each peer that is still starting: its reported wall clock minus our monotonic clock (a lower bound). */
   readonly #wallClocks = new Map<MemberId, number>()
   #cancel: (() => void) | undefined
 
@@ -28,7 +26,7 @@ export class ClusterClockSync {
     this.#onWaiting = onWaiting
   }
 
-  /** The cluster time if it is known, and otherwise the latest time in the log. */
+  /** The time on the members' shared clock once this member has synchronized; until then, the log's latest time. */
   get provedMs(): number {
     const { time } = this.#context
     return this.#isKnown ? time.nowMs() : time.loggedMs

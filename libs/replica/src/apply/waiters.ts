@@ -61,7 +61,7 @@ export class ProposalWaiters<Command, Outcome> {
     return this.#slots[number & this.#mask]
   }
 
-  /** Removes and returns the waiter of a committed proposal. Older proposals are no longer tracked, and fail. */
+  /** Removes and returns a committed proposal. Proposals commit in order, so older pending ones are failed. */
   take(number: number): ProposalWaiter<Command, Outcome> | undefined {
     while (this.#oldest !== number && this.count > 0) this.#drop('timeout-leader-lost')
     const waiter = this.#clear(number)
@@ -70,7 +70,7 @@ export class ProposalWaiters<Command, Outcome> {
     return waiter
   }
 
-  /** Fails a proposal that is no longer tracked, at any position in the queue. */
+  /** Removes and fails one pending proposal, by its sequence number, at any position in the queue. */
   withdraw(number: number, failure: ProposalFailure): void {
     const waiter = this.#clear(number)
     this.#passGaps()

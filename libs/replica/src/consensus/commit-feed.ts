@@ -17,7 +17,7 @@ export type CommittedEntryFeedOptions = {
   readonly recentMax: number
 }
 
-/** A single member keeps fewer entries: no follower needs them, and the garbage collector has to copy them. */
+/** A one-member cluster keeps only this many applied entries in memory: no follower needs them, and they slow GC. */
 const recentAloneMax = 256
 
 export class CommittedEntryFeed {
@@ -50,7 +50,7 @@ export class CommittedEntryFeed {
   }
 
   /**
-   * Passes committed entries to the apply thread. Its own proposals go as ranges of numbers, because it still has them.
+   * Passes committed entries to the state machine's thread. For proposals made there, only sequence numbers are sent.
    */
   deliver(entries: readonly Entry[]): void {
     const { raft, ticks } = this.#context

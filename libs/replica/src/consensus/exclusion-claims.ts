@@ -1,8 +1,7 @@
 /**
  * Decides whether to shut down when peers reject this member as removed, or as having lost its log. A removed member
  * often cannot learn of its removal from its log, because the leader stops replicating to it. But a learner, or a
- * member
- * started with `--force-new-cluster`, must not be able to shut down a healthy majority.
+ * member started with `--force-new-cluster`, must not be able to shut down a healthy majority.
  */
 import type { MemberId } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'

@@ -17,8 +17,7 @@ export type ProposalForwarderOptions = {
   readonly appliedTerm: number
   readonly isAlone: () => boolean
   /**
-   * Local proposals before this sequence number (modulo 2^32) have been answered or have failed, so they are not sent
-   * again.
+   * This member's proposals below this sequence number (modulo 2^32) are finished, and are not sent to a leader again.
    */
   readonly failedBefore: () => number
   readonly withdrawn: Pick<CancelledProposalFlags, 'has'>
@@ -32,8 +31,8 @@ const inflightBytesMax = 8 * 1024 * 1024
 const unflushedBytesMax = 4 * 1024 * 1024
 const proposalsPerMessageMax = 256
 /**
- * A leader accepts a proposal for this long after its timeout. The margin exceeds the clock difference between members,
- * so the proposer gives up first. Otherwise a refused proposal would block the ones behind it.
+ * A leader still accepts a forwarded proposal this long after its timeout: more than the members' clock difference. So
+ * the follower always gives up first, instead of resending a refused proposal that blocks its later ones.
  */
 const expiryMarginMs = 2000
 
@@ -62,9 +61,7 @@ export class ProposalForwarder {
     return this.#appendedBytes
   }
 
-  /**
-   * Sets the clock for proposal timeouts. A delayed call makes proposals look younger, so it never expires one early.
-   */
+  /** Sets the shared clock by which proposals time out. If the update arrives late, they expire late, never early. */
   setClusterTime(nowMs: number, proposalTimeoutMs: number): void {
     this.#expiry = { offsetMs: nowMs - this.#context.monotonicMs(), ageMsMax: proposalTimeoutMs + expiryMarginMs }
   }
@@ -136,8 +133,7 @@ export class ProposalForwarder {
   }
 
   /**
-   * Drops failed proposals, and also timed-out ones: after a process pause, the apply thread may not have failed them
-   * yet.
+   * Drops failed proposals, and timed-out ones that the application's thread has not failed yet after a process pause.
    */
   #dropFailed(): void {
     const { raft, notify } = this.#context
@@ -148,7 +144,7 @@ export class ProposalForwarder {
     )
     if (latest === undefined) return
     notify({ type: 'abandoned', number: proposalSequenceFromBytes(latest) })
-    // The leader takes proposals only in order, so it has ignored those that were sent behind a lost one.
+    // Resend all pending proposals: the leader accepts them only in sequence, so it ignored those after a lost one.
     if (raft.role.kind !== 'leader') this.#pending.rewind()
   }
 
@@ -158,10 +154,7 @@ export class ProposalForwarder {
     return this.#context.monotonicMs() + this.#expiry.offsetMs - ageMsMax
   }
 
-  /**
-   * The next proposal for the leader. Cancelled ones are dropped; one that cannot be dropped yet blocks those behind
-   * it.
-   */
+  /** The next proposal to send to the leader, skipping cancelled ones; undefined if one cannot be skipped yet. */
   #next(): Uint8Array | undefined {
     for (let data = this.#pending.next; data !== undefined; data = this.#pending.next) {
       const number = proposalSequenceFromBytes(data)

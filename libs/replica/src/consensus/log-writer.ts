@@ -9,7 +9,7 @@ export type PendingWrite = {
   readonly number: number
   /** The tick at which the write was queued. */
   readonly tick: number
-  /** The total size of the local proposals appended when this write was queued; used to limit unflushed bytes. */
+  /** The bytes of this member's own proposals appended up to this write, to limit how many are not yet on disk. */
   readonly appendedBytes: number
   readonly sendAfterSync: readonly Message[]
 }

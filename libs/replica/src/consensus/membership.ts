@@ -10,7 +10,7 @@ export class Membership {
   readonly #hasExpired: (timeMs: number) => boolean
   /** No entry after this index has changed the membership. */
   #lastChangeIndex: number
-  /** On the leader, by ticket: the members that have answered a heartbeat since a removal was first requested. */
+  /** On the leader, for each request to remove a member: the members that have answered a heartbeat since it came. */
   readonly #removals = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
   #others: readonly MemberId[] = []
   #isAlone = false
@@ -57,10 +57,9 @@ export class Membership {
   }
 
   /**
-   * Whether the leader may propose this change. False if the request has timed out, or was validated against an older
-   * membership, as every duplicate was. Raft accepts a change only when all earlier ones are applied, so the change is
-   * applied
-   * to the membership that its requester validated.
+   * Whether the leader may propose this membership change. False if the request has timed out, or was validated against
+   * an older membership, as every duplicate was. Raft accepts a change only when all earlier ones are applied, so it
+   * applies to the membership that its requester validated.
    */
   admits(change: ConfigurationChange): boolean {
     const request = decodeChangeRequest(change)

@@ -13,7 +13,7 @@ export type ForwardedProposals = {
   readonly term: number
   /** Identifies the process that made the proposals. */
   readonly origin: number
-  /** The sequence number of the sender's oldest pending proposal. The leader must not accept an earlier one. */
+  /** The sequence number of the sender's oldest pending proposal. Earlier ones are done, so the leader skips them. */
   readonly oldest: number
   /** The sequence number of the first proposal in `data`. */
   readonly first: number
@@ -70,8 +70,8 @@ export class PendingProposals {
   }
 
   /**
-   * Removes the next unsent proposal. Returns false if it must stay until it is the oldest one: the leader may know its
-   * sequence number, so the ones behind it cannot be renumbered.
+   * Drops the next proposal to send, which its caller has cancelled. Returns false if it was sent before and is not the
+   * oldest: the leader accepts only consecutive sequence numbers, so it would ignore the proposals after a gap.
    */
   dropNext(): boolean {
     const { next } = this
@@ -83,8 +83,7 @@ export class PendingProposals {
   }
 
   /**
-   * Marks all proposals as never sent. Call it once an entry of a new term has committed: earlier sends can no longer
-   * commit.
+   * Marks all proposals as never sent. Call it when a new term commits an entry: older sends are then lost for good.
    */
   startTerm(): void {
     this.rewind()

@@ -20,9 +20,8 @@ export function pickTransferee({ status: { configuration, peers } }: Raft): Memb
 
 export class ElectionRetryTicker {
   /**
-   * Ticks spent as a pre-candidate, and in a split vote, since the last leader. Each triggers only one early retry of
-   * the
-   * election, because votes take long on slow disks.
+   * Ticks spent as a pre-candidate, and in a split vote, since the last leader. Each state triggers only one early
+   * election retry, because votes take long on slow disks.
    */
   #ticksAsking = 0
   #ticksSplit = 0

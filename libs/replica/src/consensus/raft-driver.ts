@@ -98,8 +98,8 @@ export class RaftDriver {
   }
 
   /**
-   * Whether input from the apply thread is read. A backlog of proposals does not stop it, because snapshot chunks share
-   * that queue.
+   * Whether Raft reads input from the apply thread. It does so even with many proposals pending, because snapshot
+   * chunks arrive through the same queue.
    */
   get isAccepting(): boolean {
     return this.#shutdown === undefined && !this.#options.log.isBackedUp
@@ -220,8 +220,7 @@ export class RaftDriver {
     const { toApply } = this.#options
     const { configuration, lastIndex } = this.#raft.status
     const { isInWorkingCluster } = this.#health
-    // Shut down at once if two peers say that this member bootstrapped a duplicate cluster, or if it lost its whole
-    // log.
+    // Shut down at once if peers report that this member founded a duplicate cluster, or if its whole log is lost.
     const isCertain = why === 'refounded' || (why === 'lost-log' && lastIndex <= 1)
     if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
       toApply.send({ type: 'excluded', why })

@@ -10,7 +10,7 @@ export class RecentEntries {
   /** The count and size of the newer half of the applied entries that are kept in memory. */
   #count = 0
   #bytes = 0
-  /** The last index of the older half of the kept entries, which is compacted next. */
+  /** The log index up to which the in-memory log is compacted next time. */
   #olderEnd = 0
 
   constructor(countMax: number) {

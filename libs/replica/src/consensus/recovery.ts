@@ -33,7 +33,7 @@ export class Recovery {
     this.#options = options
   }
 
-  /** The log thread confirms `close` through the same ring that carried the recovered entries. */
+  /** Whether the log thread has confirmed that the write-ahead log is closed. */
   get isLogClosed(): boolean {
     return this.#isLogClosed
   }
@@ -123,7 +123,7 @@ export class Recovery {
   }
 
   #bootstrap(empty: RecoveredLog, data: Uint8Array): void {
-    // The log was created to join a cluster and is still empty; the current settings describe another cluster.
+    // This empty log was created to join a cluster, but the settings now found one that does not list its member ID.
     if (!initialConfiguration(data, empty.self).voters.includes(empty.self)) return
     const entry: Entry = { index: 1, term: 1, kind: 'empty', data }
     empty.add(entry)

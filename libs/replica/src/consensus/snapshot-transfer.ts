@@ -10,7 +10,7 @@ import type { CatchUpLogRetention } from './retained-entries.ts'
 
 /** A follower repeats the request for a part after this many ticks without an answer. */
 const retryTicks = 20
-/** The leader waits this long for a follower to request the first part, or to resume after the last. Then it probes. */
+/** Ticks that the leader waits for a follower to start or finish a snapshot download before Raft probes it again. */
 const responseTicks = 10
 
 /** The follower's side of a transfer. */
@@ -31,8 +31,7 @@ export class SnapshotReceiver {
   /** Starts to fetch the snapshot that the leader announces. Returns false if the message is stale or a duplicate. */
   onOffer(offer: InstallSnapshot): boolean {
     const { raft, ticks } = this.#context
-    // While chunks arrive, another InstallSnapshot is a duplicate. After a pause it means that the leader gave up the
-    // transfer.
+    // A second InstallSnapshot is a duplicate while chunks arrive; after a pause, the leader has restarted.
     const isActive = this.#fetch !== undefined && ticks() - this.#fetch.sinceTick < responseTicks
     if (isActive || offer.term < raft.role.term) return false
     this.#fetch = { offer, number: 0, sinceTick: ticks() }

@@ -12,7 +12,7 @@ export class LogBatch {
   hardState: HardState | undefined
   /** The number of ring records in the batch. */
   recordCount = 0
-  /** The message that ended the batch. The caller handles it after the batch is durable, and then resets this field. */
+  /** A control message (such as close or compact) that the log thread must handle once this batch is on disk. */
   after: Exclude<ConsensusToLogMessage, { type: 'hard-state' }> | undefined
   readonly #source: MessageReceiver<ConsensusToLogMessage>
   /** An entry that overwrites one from another leader. It begins the next batch. */

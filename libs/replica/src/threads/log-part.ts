@@ -133,7 +133,7 @@ export function createLogWriterStage(options: LogWriterStageOptions): PipelineSt
       if (monotonicMs() - lastTendMs >= tendEveryMs) tend()
       return true
     }
-    // The pieces of a large entry have been copied, and their space is needed for the remaining pieces.
+    // Free the ring buffer space of a partly received large entry, or its remaining pieces could never arrive.
     appends.reader.release(appends.reader.position)
     const { after } = batch
     if (after !== undefined) {

@@ -65,7 +65,7 @@ export type ConsensusToApplyMessage =
   | { readonly type: 'clock-response'; readonly from: MemberId; readonly response: ClockResponse }
   | { readonly type: 'snapshot-request'; readonly request: SnapshotRequest }
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
-  /** Local proposals up to this number are no longer tracked. Any that still commit arrive as ordinary entries. */
+  /** Fails this member's proposals up to this sequence number. Any that still commit are applied like a peer's. */
   | { readonly type: 'abandoned'; readonly number: number }
   /**
    * One local proposal was dropped because its caller has gone. If it still commits, it arrives as an ordinary entry.

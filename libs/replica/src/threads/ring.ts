@@ -9,7 +9,7 @@ import type { ThreadWaker } from './wake.ts'
 /** The memory of one ring: a head of control words, then the records. Shared between threads or not. */
 export type RingMemory = ArrayBuffer | SharedArrayBuffer
 
-// Each word has a cache line of its own: the two sides write at the same time.
+// The ring's read and write positions are on separate cache lines, because two threads update them concurrently.
 const publishedWord = 0
 const freedWord = 16
 const producerWaitsWord = 32

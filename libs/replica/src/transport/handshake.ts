@@ -20,7 +20,7 @@ type Refused = Exclude<MemberRejectionReason, 'refounded'>
 
 const exclusionStatus = { removed: 410, 'lost-log': 409 } as const satisfies Record<Refused, number>
 
-/** In a handshake rejection, this text precedes the log ID, term and index that the rejected member had before. */
+/** In a response that rejects a peer for data loss, this text precedes its last known log ID, term and index. */
 const earlierLogPrefix = ', which had incarnation, term and index '
 
 export type HandshakeRejection = {

@@ -62,7 +62,7 @@ export class IncomingStreams {
     const refusal = checkHandshake(headers, view, this.#options.logs())
     if (refusal !== undefined) return this.#refuse(refusal)
     const from = String(headers['x-from'])
-    // In a one-way partition this member still hears the peer, so it would not notice the fault itself.
+    // The peer reports that it hears nothing from us (a one-way partition), so reopen our connections to it.
     if (headers['x-heard'] === 'nothing') this.#options.outgoing.resetStale(from)
     const name = `${from} ${headers['x-channel']}`
     // Frames still buffered in the previous stream must not arrive after those of the new one.
@@ -94,8 +94,7 @@ export class IncomingStreams {
     if (founded === undefined) return
     const { outgoing, deliver } = this.#options
     const from = String(headers['x-from'])
-    // Reopen streams that this member opened before it knew its cluster's unique ID, because the peer could not check
-    // them.
+    // Reconnect to this peer: our earlier handshakes lacked the cluster's unique ID, so it could not verify them.
     outgoing.reset(from, 0)
     // If a cluster's first member loses its disk, it bootstraps a new cluster of one. It must then stop serving
     // clients.
@@ -114,7 +113,7 @@ export class IncomingStreams {
     outgoing.noteHeard(from)
     try {
       const message = decodePeerMessage(frame)
-      // Only the local transport creates `excluded` messages, after a rejected handshake; a peer must never send one.
+      // Reject a forged sender, and `excluded` messages, which only our own transport creates after a failed handshake.
       if (message.from !== from || message.type === 'excluded') throw new Error(`a ${message.type} of ${message.from}`)
       if (log !== undefined) logs().note(message, log)
       deliver(message)

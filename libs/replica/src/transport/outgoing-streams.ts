@@ -20,7 +20,7 @@ export type OutgoingStreamsOptions = {
   /** Undefined until the log is recovered. No stream is opened or accepted before that. */
   readonly view: () => MembershipView | undefined
   readonly urlsOf: (member: MemberId) => readonly string[]
-  /** The URLs outside the member list at which a member may be. */
+  /** Further URLs to try for a member whose address may have changed since the member list was written. */
   readonly unlistedUrlsOf: (member: MemberId) => readonly string[]
   readonly status: () => Pick<MemberStatus, 'term' | 'lastIndex'>
   readonly tls: PeerTls | undefined

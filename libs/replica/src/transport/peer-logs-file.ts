@@ -43,7 +43,7 @@ export function openPeerLogPositionsFile(directory: string, owner: string) {
   }
 }
 
-/** A missing or damaged file counts as empty, because the peers show their logs again. */
+/** A missing or damaged file counts as empty, because peers report their log positions again when they connect. */
 function readPeers(path: string, owner: string): Record<string, ReportedLogPosition> | undefined {
   try {
     const stored = JSON.parse(readFileSync(path, 'utf8'))

@@ -45,15 +45,11 @@ export class PeerLogLossDetector {
    */
   findLoss(member: MemberId, claimed: ReportedLogPosition): PeerLogPosition | undefined {
     const known = this.#known.get(member)
-    // Only a restarted peer is checked, because a running one's messages can overtake the handshake of its other
-    // streams.
+    // Check for data loss only after a peer's restart: on a running peer, newer messages can overtake a handshake.
     return known !== undefined && known.origin !== claimed.origin && hasLogRegressed(claimed, known) ? known : undefined
   }
 
-  /**
-   * Updates the peer's known log position from a message. A peer that has neither voted nor stored entries may wipe its
-   * disk.
-   */
+  /** Records the term and log index that a peer's message proves it has stored, to detect later data loss. */
   note(message: PeerMessage, claimed: ReportedLogPosition): void {
     switch (message.type) {
       // Raft sends these only when their term is durable.
@@ -62,8 +58,7 @@ export class PeerLogLossDetector {
       case 'append-accepted':
         this.#raise(message.from, claimed, message.term, 0)
         return
-      // Track the applied index, which is never truncated, unlike an acknowledged one. Index 1 is rebuilt from the
-      // settings.
+      // Record the peer's applied index, which never decreases. Index 1 proves nothing: a wiped member recreates it.
       case 'alive':
         if (message.applied !== undefined && message.applied > 1) this.#raise(message.from, claimed, 0, message.applied)
         return

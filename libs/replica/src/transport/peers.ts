@@ -8,9 +8,7 @@ type Envelope<Type> = { readonly type: Type; readonly from: MemberId; readonly t
 export type PeerMessage =
   | Message
   | ForwardedProposals
-  /**
-   * Made by the local transport when a handshake shows that this member can no longer take part. Never sent in a frame.
-   */
+  /** Tells Raft that a peer has rejected this member (removed, or data lost). Created locally, never sent. */
   | (Envelope<'excluded'> & { readonly why: MemberRejectionReason })
   /** Clock synchronization between members; see time-exchange.ts. */
   | (Envelope<'clock-request'> & ClockRequest)

@@ -104,10 +104,7 @@ export function createClusterModel(
     else if (machine !== undefined && globals.isNear(entry)) globals.fill(machine)
   }
 
-  /**
-   * Frees a replaced unit's interned globs and requirements. Called after its successor is added, so shared ones
-   * survive.
-   */
+  /** Frees a replaced unit's interned globs and requirements. First add the new unit, which may share them. */
   function release(entry: UnitEntry): void {
     const { unused, hasGlobsLess } = units.release(entry)
     if (unused !== undefined) machines.forget(unused)

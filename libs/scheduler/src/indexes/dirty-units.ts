@@ -31,12 +31,9 @@ export function createDirtyUnits() {
     /** Units that may have a `Replaces=` relation with another unit on their machine. */
     replaced,
     waiting,
-    /** Replaced units that fitted on no other machine, with the versions of cluster and machine at that attempt. */
+    /** Units displaced by `Replaces=` that fit nowhere else, with the change counters at that attempt. */
     stuck,
-    /**
-     * Increases when a unit leaves a machine, a unit named in `MachineOf=` arrives on one, or a machine joins or
-     * leaves.
-     */
+    /** A change counter: a unit leaves a machine, a `MachineOf=` peer arrives, or a machine joins or leaves. */
     version: (): number => version,
     /** Runs a trial that undoes its own moves, without marking any unit dirty. */
     untracked<T>(attempt: () => T): T {

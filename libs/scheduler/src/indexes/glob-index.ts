@@ -49,7 +49,7 @@ export function indexGlobs(globs: Iterable<string> = []) {
   const matching = (name: string): readonly number[] => {
     const found: number[] = []
     const exact = known.get(name)
-    // A glob with wildcards may equal the name and match it too (`a[a]` does not, `a*` does): it is found below.
+    // Take the exact match only for a literal glob: one with wildcards, such as `a*`, is tested below.
     if (exact !== undefined && literalPrefix(name) === undefined) found.push(exact.id)
     for (const length of prefixLengths.values()) {
       if (length.size > name.length) continue

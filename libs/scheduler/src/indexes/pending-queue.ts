@@ -119,9 +119,8 @@ export function createPendingQueue() {
       for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
     },
     /**
-     * Moves a pending unit to the queue of its new interned requirements. It keeps its candidate machines, because old
-     * and
-     * new differ only in a glob that no unit declares.
+     * Moves a pending unit to the queue of its new interned requirements. It keeps its candidate machines,
+     * because old and new differ only in a glob that no unit declares.
      */
     reshape(entry: UnitEntry, before: InternedRequirements, change: () => void): void {
       const candidates = queues.get(before)?.candidates
@@ -137,9 +136,8 @@ export function createPendingQueue() {
       if (queue.candidates === 'unknown' || queue.candidates.size > 0) rouse(queue)
     },
     /**
-     * Visits, in name order, the pending units that may fit a machine. Units with equal requirements are skipped
-     * together
-     * once no machine fits them, and are visited from the current position when a machine becomes a candidate.
+     * Visits, in name order, the pending units that may fit a machine. Units with equal requirements are
+     * skipped together once no machine fits them, until a machine becomes a candidate again.
      */
     inOrder(visit: (entry: UnitEntry) => void): void {
       const heap = createEntryHeap<Queue>()

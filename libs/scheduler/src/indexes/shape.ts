@@ -1,7 +1,6 @@
 /**
- * A shape is a unit's requirements in interned form: its equivalence class for scheduling. Units with the same shape
- * fit
- * the same machines, so one result serves all of them. Instances of a template usually share a shape.
+ * A shape is a unit's requirements in interned form: its equivalence class for scheduling. Units with the same
+ * shape fit the same machines, so one result serves all of them. Instances of a template usually share a shape.
  */
 import type { Unit } from '../model.ts'
 

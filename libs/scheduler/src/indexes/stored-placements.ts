@@ -84,10 +84,7 @@ export function createStoredPlacements(
       isUnplacedKnown = true
       return { newly: newly.sort(compareText), noLonger: noLonger.sort(compareText) }
     },
-    /**
-     * Records every later change of a unit's machine in the given map, with the previous machine. `undefined` stops the
-     * recording.
-     */
+    /** Records each later move of a unit in the map, with its previous machine. `undefined` stops recording. */
     noteChanges(given: Map<UnitEntry, string | undefined> | undefined): void {
       notes = given
     },

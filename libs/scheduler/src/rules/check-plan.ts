@@ -36,9 +36,9 @@ export type PlanViolation = {
     | 'metadata'
     /** A `MachineOf=` peer is not on the machine; `other` is its name. */
     | 'peer-missing'
-    /** `other` is the unit it conflicts with. */
+    /** The unit shares its machine with `other`, which `Conflicts=` forbids. */
     | 'conflict'
-    /** `other`, on the same machine, replaces it, and another machine would take it. */
+    /** The unit `other` on the same machine names this unit in `Replaces=`, and another machine fits this one. */
     | 'replaced'
   readonly machine?: string | undefined
   /** The other unit or the metadata key that the violation is about. */

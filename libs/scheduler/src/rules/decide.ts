@@ -1,7 +1,4 @@
-/**
- * Computes one plan from the cluster model, and advances the model to the plan's result. Rules: docs/rules/fleet.md
- * §5.4.
- */
+/** Computes one plan from the cluster model, and applies it to the model. Rules: docs/rules/fleet.md §5.4. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'

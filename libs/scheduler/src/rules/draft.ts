@@ -61,9 +61,8 @@ export function createDraftPlan(model: ClusterModel) {
       isFirstPhase = false
     },
     /**
-     * Merges the deferred unschedule tasks into the steps of the first (eviction) phase. A unit that an earlier plan
-     * left on
-     * a lost machine is pending, and is unscheduled only when it gets a new machine.
+     * Merges the deferred unschedule tasks into the steps of the first (eviction) phase. A unit that an
+     * earlier plan left on a lost machine is unscheduled only when it gets a new machine.
      */
     withLateLeaves: (kept: readonly PlanStep[]): readonly PlanStep[] => {
       if (lateLeaves.length === 0) return kept

@@ -24,10 +24,7 @@ export type PlacementVerdict =
   | { readonly kind: 'peer-missing'; readonly peer: string }
   /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
   | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
-  /**
-   * The machine can run the unit, but one unit must then move: the other one for `replaces`, this one for
-   * `replaced-by`.
-   */
+  /** The unit fits, but `Replaces=` then moves one: the other for `replaces`, this one for `replaced-by`. */
   | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
   /** The machine takes no further units. */
   | { readonly kind: 'cordoned' }

@@ -1,7 +1,4 @@
-/**
- * Plans the agent's tasks from the target and current units of one machine. Rules and their order: docs/rules/fleet.md
- * §6.3.
- */
+/** Plans the agent's tasks from one machine's target and current units. Rules: docs/rules/fleet.md §6.3. */
 import type { CurrentUnit, MachineTask, TargetUnit } from '../model.ts'
 import { compareText } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'

@@ -71,10 +71,7 @@ function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason:
   model.dirty.review.add(displaced)
 }
 
-/**
- * Applies fleet 1.0's `Replaces=` handling for one round. `planUntilConverged` uses it under fleet's replacement
- * policy.
- */
+/** Applies fleet 1.0's `Replaces=` handling for one round, for `planUntilConverged` under fleet's policy. */
 export function displaceReplacedUnits(draft: DraftPlan): void {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
 }

@@ -8,10 +8,7 @@ type WithTargetState = Pick<Unit, 'targetState' | 'unknownTargetState'>
 export const storedTargetState = ({ targetState, unknownTargetState }: WithTargetState): string =>
   targetState ?? unknownTargetState ?? ''
 
-/**
- * The target state under the policy. `unclear`: it is missing or invalid, and the policy does not treat that as
- * inactive.
- */
+/** The target state under the policy. `unclear`: missing or invalid, and not treated as inactive. */
 export function effectiveTargetState(unit: WithTargetState, policy: Policy): TargetState | 'unclear' {
   if (unit.targetState !== undefined) return unit.targetState
   const reading = unit.unknownTargetState === undefined ? policy.missingTargetState : policy.unknownTargetState

@@ -35,7 +35,7 @@ export function createTriggerAffinity() {
       if (unit === undefined) units.delete(name)
       else units.set(name, { requirements: unit.requirements, targetState: unit.targetState, starts })
     },
-    /** The trigger units that are among these units or start one of them. */
+    /** The sockets, timers, paths and automounts that are among these units or start one of them. */
     triggersAffectedBy(names: ReadonlySet<string>): ReadonlySet<string> {
       const found = new Set<string>()
       for (const name of names) {

@@ -48,9 +48,7 @@ export type ServiceEffect =
 
 export type ServiceTransition = { readonly state: ServiceState; readonly effects: readonly ServiceEffect[] }
 
-/**
- * Whether the state waits for all processes to exit. They may not be our children, so the caller must poll for `gone`.
- */
+/** Whether this is a `…-sigterm` or `…-sigkill` substate, in which the caller must poll until no process is left. */
 export const isSigtermOrSigkillState = (subState: ServiceSubState): boolean => /-sig(term|kill)$/.test(subState)
 
 /**

@@ -106,7 +106,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   function spawn(role: ProcessRole, { key, index }: ExecCommandRef): void {
     const command = definition?.commands[key][index]
     if (definition === undefined || command === undefined) {
-      // A daemon-reload removed this command while the sequence was running.
+      // A daemon-reload removed this `Exec…=` command in mid-sequence; treat it as having succeeded.
       return void events.push({ type: 'exited', role, exit: { kind: 'exited', status: 0 } })
     }
     const outcome = spawnCommand({

@@ -1,7 +1,6 @@
 /**
  * The contract suite of the `Kv` port. Call `kvContract({ name: 'etcd', open, supports })` inside a vitest file. Its
- * last
- * tests compare the adapter with the model on random commands.
+ * last tests compare the adapter with the model on random commands.
  * @packageDocumentation
  */
 

@@ -395,7 +395,7 @@ function copyOf(image: Image): Image {
   const changes = image.changes.map(
     (change): NameChange => ({
       ...change,
-      // A pending change refers to the original inode, so redirect the name to its copy.
+      // An unflushed directory change refers to the original disk's inode, so point it at the copy on the new disk.
       apply: (target) => {
         change.apply(target)
         for (const [path, node] of target) target.set(path, fresh.get(node) ?? node)

@@ -14,7 +14,7 @@ import { violated } from './violation.ts'
 
 export type RaftObserver = {
   readonly checker: RaftInvariantChecker
-  /** Records a situation that the run has reached. */
+  /** Records that the simulation has exercised a named rare scenario, for coverage checks. */
   readonly reach: (situation: string) => void
   readonly onElected: (raft: Raft) => void
   readonly onReady?: (ready: Ready) => void
@@ -29,14 +29,14 @@ export class CheckedRaft extends Raft {
   readonly #hasCheckQuorum: boolean
   /** The status after the previous input. */
   #last: RaftStatus
-  /** Covers the latest term in which this process led. */
+  /** The follower responses that this member received in its latest term as leader, to check its decisions against. */
   #evidence: LeaderEvidence | undefined
   /** The members that have granted their vote in the current term. */
   readonly #granted = new Set<MemberId>()
   /** The highest index that this member has acknowledged in the current term. */
   #acknowledged = 0
   #ticksSinceLeader = 0
-  /** The pending local reads, each with the cluster's commit index at its start, and the evidence if this member led. */
+  /** The pending ReadIndex requests, each with the commit index at its start and, on a leader, the responses so far. */
   readonly #reads = new Map<
     number,
     { readonly committedIndex: number; readonly evidence: LeaderEvidence | undefined }
@@ -45,7 +45,7 @@ export class CheckedRaft extends Raft {
   #changeAfter = 0
   #lastEntryTerm = 0
   #handedOut: number
-  /** The own and the expected configuration at the last comparison. */
+  /** The member's actual and expected Raft configuration as last compared, so that an unchanged pair is skipped. */
   #compared: readonly [Configuration, Configuration] | undefined
 
   constructor(options: RaftOptions, observer: RaftObserver) {

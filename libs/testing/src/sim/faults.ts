@@ -8,7 +8,7 @@ export type FaultRates = {
   /** Message fault rates, as fractions of all messages. */
   readonly lost: number
   readonly repeated: number
-  /** The fraction that is replayed when the recipient is next elected or restarted. */
+  /** The fraction of messages that are delivered again when their recipient is next elected or restarted. */
   readonly replayed: number
   /** Most messages take about this long; some ten and a hundred times as long. */
   readonly delayMs: number

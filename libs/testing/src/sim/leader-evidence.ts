@@ -13,7 +13,7 @@ type Read = {
   /** The last heartbeat round that was sent before the read arrived. */
   readonly round: number
   readonly committedIndex: number
-  /** The position in `#configurations` at its arrival. */
+  /** Which of the leader's Raft configurations (an index into `#configurations`) was in force when the read arrived. */
   readonly configurationAt: number
 }
 
@@ -70,7 +70,7 @@ export class LeaderEvidence {
       violated('a heartbeat commits only acknowledged entries', `${this.#id} sends ${message.commit} to ${message.to}`)
   }
 
-  /** A duplicate of the request does not move the time of its arrival. */
+  /** Records a ReadIndex request. A duplicate keeps the arrival time of the first copy. */
   requested(from: string, read: number, committedIndex: number): void {
     const key = `${from} ${read}`
     const configurationAt = this.#configurations.length - 1

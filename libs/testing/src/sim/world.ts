@@ -17,7 +17,7 @@ export class SimulationEnvironment {
   readonly transcript: string[] = []
   /** The situations that the run has reached. Tests use them to verify that a seed still exercises its scenario. */
   readonly reached = new Set<string>()
-  /** The rates that the seed has drawn. */
+  /** The fault rates that were chosen at random for this run. */
   readonly drawn: FaultRates
   /** The rates in force: `drawn`, or none while faults are suspended. */
   faults: FaultRates

@@ -45,7 +45,7 @@ export function stopTimeoutToGraceMs(timeout: string): number | undefined {
   return Math.min(Number(microseconds / 1000n), graceMsMax)
 }
 
-/** The client and name of a command's container, if the name can be determined without running it. */
+/** The container client (docker, podman) and `--name` of a run command, if the name is known statically. */
 export function namedContainer(
   unitName: string,
   run: ContainerRunCommand,

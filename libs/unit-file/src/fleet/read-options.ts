@@ -17,10 +17,7 @@ import {
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { type FleetParseError, fleetParseError, readAsFleet } from './read-fleet.ts'
 
-/**
- * The parser to use. `cluster`: ours, which splits and joins lines as systemd does. `fleet`: exactly fleet 1.0's,
- * including its bugs.
- */
+/** The parser: `cluster` splits and joins lines as systemd does; `fleet` is fleet 1.0's, bugs included. */
 export type UnitParserDialect = 'cluster' | 'fleet'
 
 /**

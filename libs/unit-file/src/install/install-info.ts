@@ -56,7 +56,7 @@ export type InstallContext = {
 type Outcome = Result<void, InstallFailure>
 const done: Outcome = ok(undefined)
 
-/** Whether symlinks in the configuration directories are followed too. With `vendor-only` they end the search. */
+/** Whether symlinks in the configuration directories (/etc, /run) are followed. `vendor-only` stops at them. */
 export type SymlinkFollowPolicy = 'all' | 'vendor-only'
 
 const linkHopsMax = 64
@@ -168,7 +168,7 @@ const ownAndTemplate = (name: string): readonly string[] => [...new Set([name, t
 export const hasUnitFile = ({ tree, searchPath: { directories } }: InstallContext, name: string): boolean =>
   ownAndTemplate(name).some((candidate) => directories.some((directory) => tree.look(`${directory}/${candidate}`)))
 
-/** A separate context in which units are located but not read. */
+/** A fresh copy of the install state, in which unit files are only located, not read. */
 export const lookupOnlyContext = (context: InstallContext): InstallContext => ({
   ...context,
   depth: 'places',

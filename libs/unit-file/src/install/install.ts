@@ -167,7 +167,7 @@ export function maskUnits(tree: UnitTree, names: readonly string[], options: Ins
   if (!typed.ok) return refused(run, typed.error)
   for (const name of typed.value) {
     const parts = unitNameParts(name)
-    // systemctl queries the manager about each name that is not a template.
+    // systemctl looks up each non-template name over D-Bus first, which fails for a name that systemd cannot load.
     if (parts === undefined || !(parts.kind === 'template' || isLoadableName(parts))) {
       const reason = parts
         ? `Unknown object '/org/freedesktop/systemd1/unit/${escapeBusLabel(name)}'.`
@@ -226,7 +226,7 @@ type Run = InstallContext & {
   readonly directory: string
   readonly links: Map<string, string>
   readonly messages: string[]
-  /** How many messages were printed before the operation itself began. */
+  /** How many of `messages` systemctl printed itself before calling systemd. They are kept if the call fails. */
   remarksSaid: number
   /** Failure messages. systemctl shows only the first. */
   readonly failures: string[]

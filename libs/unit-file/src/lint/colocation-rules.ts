@@ -53,10 +53,7 @@ function* separated({ units }: LintedUnitSet): Iterable<CrossUnitFinding> {
   const unitOf = (name: string): LintedUnit | undefined => byName.get(name) ?? byName.get(templateOf(name) ?? '')
   const groups = createGroups()
   const askedFor = new Map<string, FleetRequirements>()
-  /**
-   * A unit's `[X-Fleet]` requirements. The first call also records that it shares a machine with its `MachineOf=`
-   * peers.
-   */
+  /** A unit's `[X-Fleet]` requirements. The first call also groups the unit with its `MachineOf=` peers. */
   const asks = (name: string, unit: LintedUnit): FleetRequirements =>
     getOrCreate(askedFor, name, () => {
       const asked = readRequirements(name, fleetOptionsOf(unit))

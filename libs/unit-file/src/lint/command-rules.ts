@@ -47,7 +47,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleF
     for (const { kind, text } of findings) {
       if (kind === 'unknown-escape') continue
       if (kind === 'bad-specifier') {
-        // The rule for specifiers reports all other cases.
+        // Report only %I, %P, %J and %f that cannot be expanded here; the specifier rule covers other bad specifiers.
         if (unit.parts?.kind !== 'template' && findSpecifiers(value).every(({ letter }) => 'IPJf'.includes(letter))) {
           yield {
             id: 'UF031',
@@ -263,7 +263,7 @@ function* wordVariables(word: WordToken, known: Variables, command: CommandToken
       ? `“${word.word}” is looked up as one variable, and removed`
       : `$${name} inside “${truncateForMessage(word.word)}” is not replaced`,
     remedy: `write \${${name}}, or $$${name} for the text`,
-    // No fix for other variables: the program may interpret `$` itself.
+    // Offer the `${NAME}` fix only for a variable that the unit may set: the program may interpret `$` itself.
     fix: at === -1 || !isOfUnit ? undefined : createReplacementFix(range, `\${${name}}`),
   }
 }
@@ -334,7 +334,7 @@ function* percentFormats(file: LintedFile): Iterable<RuleFinding> {
   }
 }
 
-/** Specifiers that are surely unintended in a format string. Unknown specifiers are reported by another rule. */
+/** Whether `%letter` in a format string is a systemd specifier that would be expanded by mistake. */
 const isTakenForSpecifier = (letter: string): boolean => 'aAbBCdgGHIjJLmMSsTuUVvwWyY'.includes(letter)
 
 function* backgrounds(file: LintedFile): Iterable<RuleFinding> {
@@ -387,10 +387,7 @@ function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleF
   }
 }
 
-/**
- * Without `After=docker.service`, a shutdown may stop docker first: `ExecStop=` then fails, and the containers are
- * killed.
- */
+/** Without `After=docker.service`, a shutdown may stop docker first, so that `ExecStop=` fails to stop containers. */
 function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
   if (dependencyNames(unit, 'After').has('docker.service')) return
   // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.

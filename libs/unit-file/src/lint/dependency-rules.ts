@@ -139,7 +139,7 @@ function* networks(unit: LintedUnit): Iterable<RuleFinding> {
     ({ loaded }) => loaded === online,
   )
   const ordered = after.find(({ loaded }) => loaded === online)
-  // A unit that sets up the network is ordered before it.
+  // A unit with `Before=network…` sets up the network, so it needs no `After=network-online.target`.
   const isBefore = [...dependencyNames(unit, 'Before')].some((name) => name.startsWith('network'))
   if (wanted !== undefined && ordered === undefined && !isBefore) {
     yield {

@@ -261,7 +261,7 @@ function findMachineOfCycle(
   return undefined
 }
 
-/** Whether a glob targets instances of this unit's own prefix. */
+/** Whether a glob targets instances of this unit's own template, as `web@*` does for `web@.service`. */
 const isOfItsKind = (glob: string, { parts }: LintedUnit): boolean => glob.startsWith(`${parts?.prefix ?? ''}@`)
 
 function* unmatchedGlobs({ units }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {

@@ -1,7 +1,4 @@
-/**
- * UF018: typographic spaces, quotes and dashes pasted from web pages or word processors, which systemd does not
- * recognize.
- */
+/** UF018: typographic spaces, quotes and dashes, pasted from web pages, which systemd does not recognize. */
 
 import { formatCodePoint } from '@cluster/prelude'
 import { knownOption } from '../syntax/known-options.ts'

@@ -31,10 +31,7 @@ function edgesOf(unit: LintedUnit): readonly OrderEdge[] {
 /** Bounds the graph search. */
 const stepsMax = 10_000
 
-/**
- * Whether `unit` is transitively ordered after `other`, or requires it. In both cases `other` must not be ordered after
- * `unit`.
- */
+/** Whether `unit` is transitively ordered after `other` or requires it, so that `other` must not wait for it. */
 export function dependsOn(set: LintedUnitSet, unit: string, other: string): boolean {
   const units = getOrCreate(unitsByName, set, () => new Map(set.units.map((each) => [each.loadedName, each])))
   const seen = new Set([unit])

@@ -167,7 +167,7 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   const type = serviceTypeOf(unit)
   const given = lastAssignment(unit, 'Service', 'Type')
   if (type === 'forking' && given !== undefined && effectiveValue(unit, 'Service', 'PIDFile') === undefined) {
-    // A script that starts daemons and exits has no main process.
+    // These settings suggest a script that starts daemons and exits, so there is no main process for `PIDFile=`.
     const isScript =
       isSettingTrue(unit, 'Service', 'RemainAfterExit', false) || !isSettingTrue(unit, 'Service', 'GuessMainPID', true)
     yield {
@@ -267,7 +267,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
     ...valueLocation(wanted),
     message: `systemctl enable ${unit.name} fails: there is no instance to enable`,
     remedy: `add DefaultInstance=, or enable ${parts.prefix}@INSTANCE.${parts.type}`,
-    // Only a note, because instances are usually enabled by name.
+    // A missing `DefaultInstance=` is only `info`, because instances are usually enabled by name.
     severity: 'info',
   }
 }

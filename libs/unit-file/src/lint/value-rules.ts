@@ -62,7 +62,7 @@ function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFi
     }
   }
   const id = idOfKind[kind] ?? (key === 'OnCalendar' ? 'UF027' : idOfType(option.type))
-  // If unquoting or expansion changed the part, it is not found, and the finding covers the whole value.
+  // Locate the offending text in the value. If unquoting or expansion changed it, the finding covers the whole value.
   const from = part === undefined || part === '' ? -1 : value.indexOf(part)
   const range = from === -1 || part === undefined ? valueRange(block) : valueRange(block, from, from + part.length)
   const better = betterValue(id, assignment)
@@ -157,7 +157,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
   }
 }
 
-/** A plain number this large was probably meant as milliseconds, but systemd reads it as seconds. */
+/** A restart delay this large without a unit was probably meant as milliseconds, but systemd reads seconds. */
 const restartDelayMax = 500n * 1_000_000n
 const timeMax = 100_000n * 1_000_000n
 

@@ -96,10 +96,7 @@ const unknownType = (input: string): UnitNameError => ({
   message: `unit name “${input}” does not end in a known type; known are ${unitTypes.join(', ')}`,
 })
 
-/**
- * Whether systemd can load this name: never a template, and instances only of services, sockets, targets, timers and
- * paths.
- */
+/** Whether systemd can load this name: no template, and an instance only of a type that allows instances. */
 export const isLoadableName = ({ kind, type }: UnitNameParts): boolean =>
   kind === 'plain' || (kind === 'instance' && instantiableTypes.has(type))
 

@@ -224,7 +224,7 @@ function missingEnd(block: UnitFileBlock | undefined, lineEnd: string): string {
       ? block.lastLine > block.line + block.lines.length - 1
       : block.kind === 'blank' && /\\$/.test(last.text)
   if (last.end === '') return isContinued ? lineEnd + lineEnd : lineEnd
-  // The space keeps the two line endings from being read as one.
+  // Add a blank line to end the continuation. Its space keeps systemd from reading two line endings as one.
   return isContinued ? ` ${lineEnd}` : ''
 }
 

@@ -62,10 +62,7 @@ export type UnitEvaluation = {
   readonly commands: ReadonlyMap<string, readonly ExecCommand[]>
   /** Key (`Wants` …, obsolete spellings replaced) → names in the order given, each once; implicit ones are not in it. */
   readonly dependencies: ReadonlyMap<string, readonly string[]>
-  /**
-   * The effective value of every key that is set, by `Section.Key`, including those above: one entry, or the words of a
-   * list.
-   */
+  /** The effective value of every key that is set, by `Section.Key`: one entry, or the words of a list. */
   readonly settings: ReadonlyMap<string, readonly string[]>
   /** The effective assignments as written. {@link renderMergedUnitFile} renders them as a unit file. */
   readonly options: readonly UnitOption[]
@@ -78,10 +75,7 @@ export const renderMergedUnitFile = ({ options }: UnitEvaluation): string => ren
 export type EvaluateOptions = {
   /** The full name, such as `web@1.service`. Default: a name whose type matches the sections in the text. */
   readonly unitName?: string | undefined
-  /**
-   * Drop-ins in the order in which they apply: texts, or files with a path for messages. An error aborts only that
-   * drop-in.
-   */
+  /** Drop-ins in application order: texts, or files with a path for messages. An error aborts only that drop-in. */
   readonly dropIns?: readonly (string | SystemdFile)[] | undefined
   /** The values of specifiers such as `%H`. Default: {@link placeholderSpecifierContext}. */
   readonly specifiers?: SpecifierContext | undefined

@@ -86,10 +86,7 @@ export function classifyUnitSymlink(
   return { kind: 'refused', reason: refusal.kind, ...(refusal.kind !== 'circle' && { message: refusal.message }) }
 }
 
-/**
- * `circle`: an alias of itself. `bad-name`: this name cannot be an alias. `mismatch`: it cannot be an alias of that
- * unit.
- */
+/** `circle`: an alias of itself. `bad-name`: the name cannot be an alias. `mismatch`: not of that unit. */
 export type InvalidAliasReason = {
   readonly kind: 'circle' | 'bad-name' | 'mismatch'
   /** systemd's message. */
@@ -160,9 +157,8 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
     const other = name === alias ? undefined : lookUp(targets, name)
     if (!other?.ok || baseName(other.value) === file) known.add(name)
   }
-  // An instance gets a name from its template, but that is the primary name only if the index of unit files has it: not
-  // if
-  // the template is masked or the instance has its own file.
+  // The name derived from the template is the instance's primary name only if it is a known alias: not if the
+  // template is masked or the instance has its own file.
   const names = new Set([...known].map((name) => instantiateLike(name, unit.name)))
   return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }

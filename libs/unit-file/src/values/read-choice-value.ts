@@ -165,7 +165,7 @@ export const enumValueParsers: ValueParsers = {
       : delegatedControllers(input)
   },
   controllers: ({ value }) => {
-    // Unknown names are ignored as long as one is known.
+    // systemd ignores unknown cgroup controller names, as long as the value has at least one known name.
     const names = wordsUntilError(value, unquotedWordSyntax).words.filter((name) => controllers.has(name))
     return names.length > 0
       ? { values: names, findings: [] }

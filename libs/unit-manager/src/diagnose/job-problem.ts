@@ -16,7 +16,7 @@ export type JobProblem = {
   readonly unit: string
 }
 
-/** Parses one of the messages above. Returns undefined for any other text. */
+/** Parses systemd's message about a job that failed before any process ran. Undefined for any other text. */
 export function parseJobProblem(text: string): JobProblem | undefined {
   for (const [kind, sentence] of [
     ['trigger-not-loaded', triggerNotLoadedMessage],

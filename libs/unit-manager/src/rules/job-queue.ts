@@ -79,7 +79,7 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
     const job = jobs.get(name)
     const isStopOnly = job?.phase === 'stop' && !job.startsAgain
     if (job !== undefined && isStopOnly === (kind === 'stop')) {
-      // The jobs have the same goal and are merged, except that a restart replaces a start.
+      // Merge the request into the unit's pending job, which has the same goal; only a restart replaces a start.
       if (kind !== 'restart' || job.phase === 'stop') return
     } else if (job !== undefined) finish(name, 'canceled')
     const goesDown = kind !== 'start' && (kind === 'stop' || !hasEnded(target.activeStateOf(name)))
