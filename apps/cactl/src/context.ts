@@ -9,7 +9,7 @@ import {
   stringFlag,
 } from '@cluster/cli'
 import { Depot } from '@cluster/pki/files'
-import { createPassphrases, type PassphraseReader } from './passphrases.ts'
+import { createPassphraseReader, type PassphraseReader } from './passphrases.ts'
 
 export type Context = {
   readonly io: Io
@@ -31,7 +31,7 @@ export const cactlCommand = <F extends Flags = Record<never, never>>(
   declaration: CommandDeclaration<Context, F>,
 ): Command<Context> => defineCommand({ usageExitCode: 1, ...declaration })
 
-export type ProcessContext = {
+export type ProcessDependencies = {
   readonly io: Io
   readonly now: () => Date
   /** Prompts for a secret. Absent if stdin is not a terminal. */
@@ -39,11 +39,11 @@ export type ProcessContext = {
 }
 
 export const createCommandContext = (
-  { io, now, ask }: ProcessContext,
+  { io, now, ask }: ProcessDependencies,
   settings: FlagValues<typeof globalFlags>,
 ): Context => ({
   io,
   now,
   depot: new Depot(settings.depotPath),
-  passphrases: createPassphrases(settings.passphraseFile, io.env, ask),
+  passphrases: createPassphraseReader(settings.passphraseFile, io.env, ask),
 })

@@ -8,9 +8,9 @@ import type { Io } from '@cluster/cli'
 import { PkiError } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 
-export type PassphraseReader = ReturnType<typeof createPassphrases>
+export type PassphraseReader = ReturnType<typeof createPassphraseReader>
 
-export function createPassphrases(file: string, env: Io['env'], ask?: (question: string) => Promise<string>) {
+export function createPassphraseReader(file: string, env: Io['env'], ask?: (question: string) => Promise<string>) {
   const given = async (): Promise<string | undefined> =>
     file === '' ? env['CACTL_PASSPHRASE'] : (await readFile(file, 'utf8')).split(/\r?\n/, 1)[0]
   return {

@@ -1,9 +1,9 @@
 /** Applies a cloud-config's provisioning steps in order. A failed step does not stop the remaining ones. */
 import { rm } from 'node:fs/promises'
 import { describeStep, type ProvisioningStep } from '@cluster/cloud-config'
-import { type HostChangeContext, type PlannedHostChange, planHostChange } from './change.ts'
+import { type PlanHostChangeOptions, type PlannedHostChange, planHostChange } from './change.ts'
 
-export type ApplyOptions = Omit<HostChangeContext, 'hasChanged'> & {
+export type ApplyOptions = Omit<PlanHostChangeOptions, 'hasChanged'> & {
   /** Files that an earlier cloud-config wrote and this one does not. They are removed first. */
   readonly obsolete: readonly string[]
   /** Print the changes without making them. */

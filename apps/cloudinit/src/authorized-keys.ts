@@ -16,7 +16,7 @@ export function replaceAuthorizedKeys(before: string, label: string, keys: reado
 }
 
 /** Parses a GitHub-style key listing: a JSON array of `{"key": "ssh-ed25519 …"}`. @throws Error for any other text */
-export function parseKeyListing(answer: string): readonly string[] {
+export function parseSshKeyListJson(answer: string): readonly string[] {
   const keys = v.parse(keyListing, JSON.parse(answer)).flatMap((entry) => entry?.key ?? [])
   if (keys.length === 0) throw new Error('the answer has no keys')
   return keys

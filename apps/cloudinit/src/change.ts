@@ -9,7 +9,7 @@ import { dirname } from 'node:path'
 import type { ProvisioningStep, WriteFileStep } from '@cluster/cloud-config'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
-import { parseKeyListing, replaceAuthorizedKeys } from './authorized-keys.ts'
+import { parseSshKeyListJson, replaceAuthorizedKeys } from './authorized-keys.ts'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
 
@@ -21,7 +21,7 @@ export type PlannedHostChange = {
   readonly make: () => Promise<unknown>
 }
 
-export type HostChangeContext = {
+export type PlanHostChangeOptions = {
   /** Prefix of all file paths; empty for the real root. */
   readonly root: string
   readonly run: RunProgram
@@ -36,7 +36,7 @@ export type HostChangeContext = {
 /** Compares a provisioning step with the host; `undefined` if no change is needed. @throws if it cannot be applied */
 export async function planHostChange(
   step: ProvisioningStep,
-  { root, run, get, workspace, hasChanged }: HostChangeContext,
+  { root, run, get, workspace, hasChanged }: PlanHostChangeOptions,
 ): Promise<PlannedHostChange | undefined> {
   const must = succeeding(run)
   switch (step.kind) {
@@ -58,7 +58,7 @@ export async function planHostChange(
     case 'authorize-keys':
       return await authorize(step, step.keys, run)
     case 'import-keys':
-      return await authorize(step, parseKeyListing(await get(step.url)), run)
+      return await authorize(step, parseSshKeyListJson(await get(step.url)), run)
     case 'write-file':
       return await write(step, `${root}${step.path}`, run)
     case 'mask-unit': {

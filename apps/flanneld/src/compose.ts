@@ -5,7 +5,7 @@
 
 import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { createProcessMetrics, createSystemdNotifier, type DaemonContext } from '@cluster/daemon'
+import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions, runNetworks } from '@cluster/flannel'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError, type Logger } from '@cluster/prelude'
@@ -37,7 +37,7 @@ export type ProcessEnvironment = {
  */
 export async function runFlanneld(
   config: FlanneldConfig,
-  { signal, onClose }: DaemonContext,
+  { signal, onClose }: DaemonLifecycle,
   process: ProcessEnvironment,
   log: Logger,
 ): Promise<void> {
@@ -125,7 +125,7 @@ const lazyUdpTunnel =
 async function openControl(
   networks: readonly NetworkSubnetFile[],
   handled: ControlHandlerOptions,
-  onClose: DaemonContext['onClose'],
+  onClose: DaemonLifecycle['onClose'],
   log: Logger,
 ): Promise<void> {
   const { serve } = await import('@cluster/http')

@@ -105,7 +105,15 @@ export const subcommandFlags = {
 const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = flags
 
 /** The daemon's flags that `status`, `check` and `plan` need to inspect the machine when no daemon is running. */
-export const hostNetworkFlags = { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules }
+export const interfaceAndFirewallFlags = {
+  iface,
+  ifaceRegex,
+  ifaceCanReach,
+  publicIp,
+  ipMasq,
+  filter,
+  iptablesForwardRules,
+}
 
 export const environmentPrefix = 'FLANNELD_'
 

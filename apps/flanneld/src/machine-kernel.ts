@@ -1,6 +1,6 @@
 /** Opens this machine's kernel adapter with the configured packet filter. */
 
-import { openKernel } from '@cluster/linux-net'
+import { openIprouteAdapter } from '@cluster/linux-net'
 import type { Kernel } from '@cluster/linux-net/state'
 import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig } from './config.ts'
@@ -9,4 +9,4 @@ import type { FlanneldConfig } from './config.ts'
  * Opens the adapter that configures kernel networking. Each overlay needs its own, to track its own devices and routes.
  */
 export const openHostKernelAdapter = ({ filter }: Pick<FlanneldConfig, 'filter'>): Promise<Kernel> =>
-  openKernel({ clock: systemClock, ...(filter === 'auto' ? {} : { filterMode: filter }) })
+  openIprouteAdapter({ clock: systemClock, ...(filter === 'auto' ? {} : { filterMode: filter }) })

@@ -10,7 +10,7 @@ import { queryDaemon } from './ask-daemon.ts'
 import type { FlanneldCommandContext } from './command.ts'
 import { buildFlanneldConfig, type FlanneldConfig, type NetworkSubnetFile } from './config.ts'
 import { FlanneldError, usageError } from './errors.ts'
-import type { hostNetworkFlags } from './flag-table.ts'
+import type { interfaceAndFirewallFlags } from './flag-table.ts'
 import { readFlagsWithEnvironment } from './flags.ts'
 import { createDiskSubnetFile } from './subnet-file.ts'
 
@@ -27,7 +27,7 @@ type ControlRoute = { readonly path: string; readonly shape: v.GenericSchema }
  */
 export async function queryDaemonOrStore<Answer>(
   context: FlanneldCommandContext,
-  invocation: Invocation<typeof hostNetworkFlags>,
+  invocation: Invocation<typeof interfaceAndFirewallFlags>,
   { path, shape }: ControlRoute,
   read: (networks: readonly DaemonlessReadOptions[]) => Promise<Answer>,
 ): Promise<Answer> {
@@ -81,7 +81,7 @@ async function hasMasqueraded(network: NetworkSubnetFile, { isMasquerading }: Fl
 /** The configuration that a daemon would have with these flags and variables. */
 function configFor(
   { io, globals }: FlanneldCommandContext,
-  { flags, given }: Invocation<typeof hostNetworkFlags>,
+  { flags, given }: Invocation<typeof interfaceAndFirewallFlags>,
 ): FlanneldConfig {
   const preset = new Map(globals)
   for (const [key, value] of Object.entries(flags)) {

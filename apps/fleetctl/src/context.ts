@@ -61,4 +61,4 @@ export type Context = {
 }
 
 /** The context of a command that talks to the daemon. */
-export type FleetContext = Context & { readonly fleet: FleetClient }
+export type EtcdClientState = Context & { readonly fleet: FleetClient }

@@ -11,12 +11,12 @@ import {
 } from '@cluster/cli'
 import { isQuadletArgument } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import type { Context, FleetContext } from './context.ts'
+import type { Context, EtcdClientState } from './context.ts'
 import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files.ts'
 import { unitCompletionArgs } from './flags.ts'
 import { printFailure, printHint, printStderr } from './print/messages.ts'
 
-type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
+type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<EtcdClientState, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
   /** Which generated units a podman Quadlet file argument expands to. Absent: the command takes no such files. */
@@ -81,7 +81,7 @@ function printOpenFailure(context: Context, error: unknown): number {
 
 /** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */
 async function withQuadlet(
-  { io, files, fleet, signal }: FleetContext,
+  { io, files, fleet, signal }: EtcdClientState,
   use: QuadletCommandKind | undefined,
   { args }: Invocation,
 ): Promise<Pick<QuadletArguments, 'args' | 'files'> | undefined> {

@@ -2,14 +2,14 @@
 
 import { exitCodes } from '@cluster/cli'
 import { watchClusterChanges } from '@cluster/fleet-ops'
-import type { FleetContext } from './context.ts'
+import type { EtcdClientState } from './context.ts'
 
 /**
  * Reprints the list on each change, until interrupted or the arguments prove invalid. Survives an unreachable fleetd.
  */
 export async function watchList(
-  list: (context: FleetContext) => Promise<number>,
-  context: FleetContext,
+  list: (context: EtcdClientState) => Promise<number>,
+  context: EtcdClientState,
 ): Promise<number> {
   const { io } = context
   let shown: string | undefined

@@ -5,7 +5,7 @@
 
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { createProcessMetrics, createSystemdNotifier, type DaemonContext } from '@cluster/daemon'
+import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp, isSystemdRestartingService } from '@cluster/daemon/system'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
@@ -17,17 +17,17 @@ import { readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
-import { brakePolicyOf, type FleetdConfig, watchProbeIntervalMs } from './config.ts'
+import { type FleetdConfig, rescheduleBrakePolicy, watchProbeIntervalMs } from './config.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
-import { createFileRecordStore } from './record-file.ts'
+import { createStateFile } from './record-file.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
-export type FleetdProcessInput = {
+export type FleetdEnvironment = {
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly pid: number
   /** The directory that contains fleetd's bundled files. */
@@ -39,8 +39,8 @@ export type FleetdProcessInput = {
  */
 export async function composeFleetd(
   given: FleetdConfig,
-  context: DaemonContext,
-  process: FleetdProcessInput,
+  context: DaemonLifecycle,
+  process: FleetdEnvironment,
   log: Logger,
 ): Promise<{ readonly fleet: Fleet; readonly ended: Promise<void> }> {
   const { signal, onClose } = context
@@ -67,7 +67,7 @@ export async function composeFleetd(
   const fleet = await createFleet({
     kv,
     units,
-    machine: { id, bootId, ...(await describeMachine(config)) },
+    machine: { id, bootId, ...(await readMachineDetails(config)) },
     version,
     config: {
       prefix: config.etcdKeyPrefix,
@@ -77,11 +77,11 @@ export async function composeFleetd(
       isAgent,
       agentView: config.agentView,
       tokenLimit: config.tokenLimit,
-      brake: brakePolicyOf(config),
+      brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,
     },
     isRestarting: isSystemdRestartingService,
-    records: createFileRecordStore(recordPath(config)),
+    records: createStateFile(recordPath(config)),
     store: store.members,
     certificates: trust?.certificates(kv),
     readLog: (query) =>
@@ -124,7 +124,7 @@ export async function composeFleetd(
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
 
-function openUnits(config: FleetdConfig, id: string, process: FleetdProcessInput, log: Logger): Promise<UnitManager> {
+function openUnits(config: FleetdConfig, id: string, process: FleetdEnvironment, log: Logger): Promise<UnitManager> {
   if (config.unitManager === 'process') {
     return openProcessSupervisor(config, { id, programFolder: process.programFolder, log, clock: systemClock })
   }
@@ -165,11 +165,11 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.
-  const known = config.trustDir === '' ? undefined : createFileRecordStore(join(config.trustDir, 'store-members'))
+  const known = config.trustDir === '' ? undefined : createStateFile(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
     members: known && { before: await known.read(), keep: known.write },
-    memory: { path: apiPath, ...createFileRecordStore(apiPath) },
+    memory: { path: apiPath, ...createStateFile(apiPath) },
     username: config.etcdUsername || undefined,
     password: config.etcdPassword.reveal(),
     tls,
@@ -184,10 +184,10 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
 }
 
 /** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */
-export async function describeMachine(config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'>) {
+export async function readMachineDetails(config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'>) {
   const publicIp = config.publicIp || (await findPublicIp())
   return { hostName: config.hostName || hostname(), publicIp, metadata: Object.fromEntries(config.metadata) }
 }
 
-const userBus = (environment: FleetdProcessInput['environment']): string =>
+const userBus = (environment: FleetdEnvironment['environment']): string =>
   environment['DBUS_SESSION_BUS_ADDRESS'] ?? `unix:path=${environment['XDG_RUNTIME_DIR'] ?? '/run/user/0'}/bus`

@@ -2,11 +2,11 @@ import { readConfig } from '@cluster/daemon'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import {
-  brakePolicyOf,
   checkConfig,
   configDeclaration,
   type FleetdConfig,
   ineffectiveOptionWarnings,
+  rescheduleBrakePolicy,
   watchProbeIntervalMs,
 } from './config.ts'
 
@@ -46,13 +46,13 @@ describe('the configuration', () => {
   })
 
   it('has the brake of the planner, with another share or window, or none', async () => {
-    expect(brakePolicyOf(await read([]))).toEqual(defaultBrakePolicy)
-    expect(brakePolicyOf(await read(['--brake-share=0.5', '--brake-window=5m']))).toEqual({
+    expect(rescheduleBrakePolicy(await read([]))).toEqual(defaultBrakePolicy)
+    expect(rescheduleBrakePolicy(await read(['--brake-share=0.5', '--brake-window=5m']))).toEqual({
       movedShareMax: 0.5,
       windowMs: 300_000,
       freeLosses: 1,
     })
-    expect(brakePolicyOf(await read([], { FLEET_BRAKE: 'false' }))).toBe('off')
+    expect(rescheduleBrakePolicy(await read([], { FLEET_BRAKE: 'false' }))).toBe('off')
     await expect(read(['--brake-share=1.5'])).rejects.toMatchObject({ code: 'daemon/bad-config' })
   })
 

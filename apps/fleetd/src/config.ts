@@ -245,7 +245,7 @@ export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'
  * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
  * means exactly one third.
  */
-export function brakePolicyOf(
+export function rescheduleBrakePolicy(
   config: Pick<FleetdConfig, 'brake' | 'brakeShare' | 'brakeWindow'>,
 ): RescheduleBrakePolicy | 'off' {
   const { brake, brakeShare, brakeWindow } = config

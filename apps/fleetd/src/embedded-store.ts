@@ -6,22 +6,22 @@ import type { Metrics } from '@cluster/daemon'
 import { agentRights, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
 import { createHttpClient, type HttpClient } from '@cluster/http'
-import { type EmbeddedMembers, openStore, readMemberStates } from '@cluster/kv-server'
+import { openStore, readMemberStates, type StoreMembersApi } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet'
 import { createAgentAuthorizer } from '@cluster/trust'
 import type { FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
+  allowedHostHeaders,
   chooseStoreListener,
-  type FleetdContext,
-  hostHeaderPolicyOf,
+  type LifecycleAndLoggers,
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
 import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
 
-export type EmbeddedStoreOptions = FleetdContext & {
+export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   readonly machine: string
   /** The directory that contains the bundled worker file of the store. */
   readonly programFolder: string
@@ -66,7 +66,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     dir: directory,
     serve: listen,
     tls,
-    access: hostHeaderPolicyOf(config),
+    access: allowedHostHeaders(config),
     gate: createAgentAuthorizer({
       rights: agentRights,
       fleetPrefix,
@@ -110,7 +110,7 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
 }
 
 /** The store's membership for fleet's API. The list comes from the store, and each member is asked for its own state. */
-const createStoreMembers = (members: EmbeddedMembers, client: HttpClient): StoreMembers => ({
+const createStoreMembers = (members: StoreMembersApi, client: HttpClient): StoreMembers => ({
   async list() {
     const listed = await members.list()
     const states = await readMemberStates(listed, client)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { describeMachine } from './compose.ts'
+import { readMachineDetails } from './compose.ts'
 import { advertisedClientUrls, chooseListeners, chooseStoreListener } from './listeners.ts'
 
 const choose = (listen: readonly string[], insecureAllowNetwork = false, environment: Record<string, string> = {}) =>
@@ -66,6 +66,6 @@ it('the embedded store that listens everywhere is published where other machines
 })
 
 it('a configured address is published as it is', async () => {
-  const described = await describeMachine({ publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]) })
+  const described = await readMachineDetails({ publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]) })
   expect(described).toEqual({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' } })
 })

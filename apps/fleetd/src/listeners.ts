@@ -1,5 +1,5 @@
 /** The addresses on which fleetd listens, and their TLS options. */
-import type { DaemonContext } from '@cluster/daemon'
+import type { DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
 import {
@@ -19,7 +19,7 @@ import type { Logger } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
 
 /** The shutdown hooks and logs that all parts of the daemon share. */
-export type FleetdContext = DaemonContext & {
+export type LifecycleAndLoggers = DaemonLifecycle & {
   readonly log: Logger
   readonly audit: ((entry: AuditEntry) => void) | undefined
 }
@@ -97,7 +97,7 @@ const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =
   )
 
 /** The Host header check of all listeners. No cross-origin browser requests are allowed. */
-export const hostHeaderPolicyOf = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): AllowedHostsAndOrigins => ({
+export const allowedHostHeaders = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): AllowedHostsAndOrigins => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
   settings: { hosts: 'host_whitelist' },
@@ -121,7 +121,7 @@ export async function serveApi(
   api: Handler,
   listeners: readonly FleetdListener[],
   config: FleetdConfig & Pick<ServerTls, 'clientAuth'>,
-  { onClose, log }: FleetdContext,
+  { onClose, log }: LifecycleAndLoggers,
 ): Promise<void> {
   if (listeners.some(({ isSecure }) => isSecure)) {
     const files = { certFile: config.apiCertfile, keyFile: config.apiKeyfile }
@@ -129,7 +129,7 @@ export async function serveApi(
   }
   for (const { isSecure, ...listen } of listeners) {
     const tls = isSecure && (await loadListenerTlsOptions(config, { clientAuth: config.clientAuth }))
-    const listener = await serve(api, { listen, tls, access: hostHeaderPolicyOf(config), log })
+    const listener = await serve(api, { listen, tls, access: allowedHostHeaders(config), log })
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }

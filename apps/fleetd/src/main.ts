@@ -3,7 +3,7 @@ import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createLogger, exitCodeForError, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
 import { describeError } from '@cluster/prelude'
-import { composeFleetd, describeMachine } from './compose.ts'
+import { composeFleetd, readMachineDetails } from './compose.ts'
 import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 
 const input = { argv: process.argv.slice(2), environment: process.env }
@@ -42,7 +42,7 @@ async function main(): Promise<void> {
         log.setLevel(levelOf(again.values))
         for (const warning of again.warnings) log.warn('configuration', { warning })
         const { fleet } = await composed
-        fleet.reconfigure(await describeMachine(again.values))
+        fleet.reconfigure(await readMachineDetails(again.values))
         log.info('configuration read again: metadata, public_ip and verbosity apply; others need a restart')
       })
       await (await composed).ended

@@ -1,7 +1,7 @@
 import { type Logger, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { renderFlannelConfig, runOverlay, writeConfigIfAbsent } from './overlay.ts'
+import { renderFlannelConfig, runOverlay, seedFlannelConfig } from './overlay.ts'
 
 const options = { overlay: 'vxlan', overlayNetwork: '10.5.0.0/16' } as const
 const key = '/coreos.com/network/config'
@@ -9,11 +9,11 @@ const key = '/coreos.com/network/config'
 it('writes the configuration of a new network, and leaves one that is there', async () => {
   const kv = createModelKv({ clock: createManualClock() })
   const { signal } = new AbortController()
-  await writeConfigIfAbsent(options, kv, silentLogger, signal)
+  await seedFlannelConfig(options, kv, silentLogger, signal)
   expect((await kv.get(key))?.value).toBe(renderFlannelConfig(options))
   const said: string[] = []
   const log = { ...silentLogger, info: (message: string) => said.push(message) }
-  await writeConfigIfAbsent({ ...options, overlay: 'host-gw' }, kv, log, signal)
+  await seedFlannelConfig({ ...options, overlay: 'host-gw' }, kv, log, signal)
   expect((await kv.get(key))?.value).toBe('{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}')
   expect(said).toEqual(['the store already has a network configuration; the options are not used'])
 })

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { createFlannel, type ExternalInterfaceFinder, type SubnetFile } from '@cluster/flannel'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { Kv } from '@cluster/kv'
-import { findExternalInterface, LinuxNetError, openKernel, openUdpTunnel } from '@cluster/linux-net'
+import { findExternalInterface, LinuxNetError, openIprouteAdapter, openUdpTunnel } from '@cluster/linux-net'
 import { backoffMs, describeError, excerpt, isClusterError, type Logger, type Meter } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { defaultSubnetFile, defaultNetworkPrefix as prefix } from '@cluster/subnet'
@@ -54,8 +54,8 @@ export async function runOverlay(config: OverlayConfig, options: OverlayOptions,
 
 async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
   const { kv, storeAddresses, programFolder, log, meter } = options
-  if (!options.isAgent) await writeConfigIfAbsent(config, kv, log, signal)
-  await using kernel = await openKernel({ clock: systemClock })
+  if (!options.isAgent) await seedFlannelConfig(config, kv, log, signal)
+  await using kernel = await openIprouteAdapter({ clock: systemClock })
   const flannel = createFlannel({
     kv,
     prefix,
@@ -83,7 +83,7 @@ export const renderFlannelConfig = (config: Pick<OverlayConfig, 'overlay' | 'ove
  * Writes the network configuration unless the store has one. If the store is unreachable, this throws and `runOverlay`
  * retries.
  */
-export async function writeConfigIfAbsent(
+export async function seedFlannelConfig(
   config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>,
   kv: Kv,
   log: Logger,

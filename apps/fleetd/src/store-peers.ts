@@ -7,13 +7,13 @@ import { createHttpClient, type ListenAddress, type PeerTls, urlHostname } from 
 import {
   type ClusterJoinInfo,
   deriveMemberAndClusterId,
-  type EmbeddedMembers,
   fetchClusterToJoin,
   hasRaftLog,
   type ServerOptions,
+  type StoreMembersApi,
 } from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
-import { createFileRecordStore } from './record-file.ts'
+import { createStateFile } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */
 export type StorePeers = {
@@ -76,14 +76,14 @@ export async function resolveMembership(
 
 const askEveryMs = 1000
 
-const peersFile = (directory: string) => createFileRecordStore(`${resolve(directory)}.peers`)
+const peersFile = (directory: string) => createStateFile(`${resolve(directory)}.peers`)
 
 /**
  * Saves the member list next to the data directory until the signal fires. The first machine has only itself in
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
  * cluster ID.
  */
-export async function persistPeerUrls(directory: string, members: EmbeddedMembers, waiting: Waiting): Promise<void> {
+export async function persistPeerUrls(directory: string, members: StoreMembersApi, waiting: Waiting): Promise<void> {
   const { log, clock, signal } = waiting
   for (let written = ''; !signal.aborted; await clock.sleep(askEveryMs, signal)) {
     const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')

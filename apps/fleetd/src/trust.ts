@@ -10,9 +10,9 @@ import { openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/fil
 import { badConfigError, type FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
+  allowedHostHeaders,
   chooseStoreListener,
-  type FleetdContext,
-  hostHeaderPolicyOf,
+  type LifecycleAndLoggers,
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
@@ -34,7 +34,7 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
  *
  * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
  */
-export async function openMachineCertificates(config: FleetdConfig, machine: string, wiring: FleetdContext) {
+export async function openMachineCertificates(config: FleetdConfig, machine: string, wiring: LifecycleAndLoggers) {
   const common = { machine, lifetimeMs: config.certificateLife, clock }
   const options = { ...common, random, log: wiring.log }
   const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
@@ -57,7 +57,7 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
 async function serveJoins(
   config: FleetdConfig,
   { authority, storage }: TrustManager,
-  wiring: FleetdContext,
+  wiring: LifecycleAndLoggers,
 ): Promise<void> {
   const { audit, onClose, log } = wiring
   const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
@@ -66,7 +66,7 @@ async function serveJoins(
   const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
   const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
   const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
-  const listener = await serve(handler, { listen, tls, access: hostHeaderPolicyOf(config), log })
+  const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
   onClose('join port', () => listener.close(1000))
   log.info('machines can join', { address: listener.url })
 }

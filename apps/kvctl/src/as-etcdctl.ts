@@ -14,7 +14,7 @@ import {
   loadCommand,
   parseFlags,
 } from '@cluster/cli'
-import { type Context, exitCode, type SystemPorts } from './command.ts'
+import { type Context, exitCode, type SystemAdapters } from './command.ts'
 import { etcdctlCommands } from './commands.ts'
 import { globalFlags } from './flags.ts'
 import { renderCommandHelp, renderProgramHelp } from './help.ts'
@@ -26,7 +26,7 @@ const { help } = builtInFlags
 const programFlags = { ...globalFlags, help, version: { ...builtInFlags.version, short: 'v' } }
 
 /** Runs the command that `argv` names and returns the exit code. */
-export async function runAsEtcdctl(argv: readonly string[], surroundings: SystemPorts): Promise<number> {
+export async function runAsEtcdctl(argv: readonly string[], surroundings: SystemAdapters): Promise<number> {
   const page = renderProgramHelp(etcdctlCommands, programFlags)
   const parsed = parseFlags(programFlags, argv, etcdctlDialect)
   if (!parsed.ok) return incorrectUsage(surroundings, parsed.error, page)
@@ -82,13 +82,13 @@ export function moveFlagsBeforeOperands(words: readonly string[]): readonly stri
 
 const noTopic = (word: string): string => `No help topic for '${word}'\n`
 
-function show({ io }: SystemPorts, text: string): number {
+function show({ io }: SystemAdapters, text: string): number {
   io.stdout.write(text)
   return exitCode.done
 }
 
 /** etcdctl exits with 0 after a usage error, and scripts rely on that: tools/vectors/sets/etcdctl-v2/set-get.json. */
-function incorrectUsage({ io }: SystemPorts, error: FlagError, page: string): number {
+function incorrectUsage({ io }: SystemAdapters, error: FlagError, page: string): number {
   const first =
     error.kind === 'mixed-aliases'
       ? `Cannot use two forms of the same flag: ${error.flag} ${error.other}`

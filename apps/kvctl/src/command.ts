@@ -10,7 +10,7 @@ export type ProgramName = 'etcdctl' | 'kvctl'
 export type SpawnResult = { readonly kind: 'started' } | { readonly kind: 'failed'; readonly reason: string }
 
 /** The program's access to the operating system. `main.ts` passes real implementations, and tests pass fakes. */
-export type SystemPorts = {
+export type SystemAdapters = {
   readonly program: ProgramName
   readonly io: Io
   readonly clock: Clock
@@ -25,7 +25,7 @@ export type SystemPorts = {
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 
-export type Context = SystemPorts & { readonly globals: GlobalFlags }
+export type Context = SystemAdapters & { readonly globals: GlobalFlags }
 
 /** Exit codes of etcdctl (docs/rules/etcd-v2.md §7.2). */
 export const exitCode = {

@@ -7,7 +7,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
-import { createDataDirectory, randomClusterAndMemberIds, runThenCloseLog } from './create-data-directory.ts'
+import { createDataDirectory, randomClusterAndMemberIds, runThenCloseWal } from './create-data-directory.ts'
 import { inspectDirectory } from './data-directory.ts'
 import { kvctlError } from './failure.ts'
 
@@ -58,7 +58,7 @@ async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boo
     identity: { ...identity, ...randomClusterAndMemberIds() },
     segmentSizeBytes,
   })
-  return await runThenCloseLog(log, async () => {
+  return await runThenCloseWal(log, async () => {
     if (snapshot !== undefined) {
       if (!(await copySnapshot(from, to, snapshot))) return false
       log.release(snapshot, snapshot.index)

@@ -47,7 +47,7 @@ export const randomClusterAndMemberIds = () => ({ clusterId: newId(), memberId: 
 const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
 
 /** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
-export async function runThenCloseLog<T>(log: Log, work: () => Promise<T>): Promise<T> {
+export async function runThenCloseWal<T>(log: Log, work: () => Promise<T>): Promise<T> {
   const result = await work().catch((error: unknown) => {
     try {
       log.close()

@@ -1,7 +1,7 @@
 /** Reads a store's data directory without opening or locking it, so the store may be running. Formats: docs/formats. */
 
 import { entryToMemberCommands } from '@cluster/kv-server/entry'
-import { type Command, createRestore, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
+import { type Command, createSnapshotRestorer, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
 import { isClusterError } from '@cluster/prelude'
 import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/formats'
 import {
@@ -59,7 +59,7 @@ export function decodeLogEntry(entry: LogEntry): DecodedEntry {
 
 /** Restores the store from a snapshot. @throws ClusterError from the log or the store if the snapshot is damaged */
 export async function restoreSnapshot(directory: string, at: InspectedSnapshot): Promise<Store> {
-  const restore = createRestore()
+  const restore = createSnapshotRestorer()
   let isHead = true
   for await (const part of openSnapshots({ directory }).read(at)) {
     // Skip the first part, a header with the snapshot's position and time.

@@ -9,7 +9,7 @@ import { statusText } from '@cluster/http'
 import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
 import { match } from 'ts-pattern'
-import { exitCode, type SystemPorts } from './command.ts'
+import { exitCode, type SystemAdapters } from './command.ts'
 import { errnoTexts } from './file-errors.ts'
 
 type KvctlErrorCode =
@@ -40,7 +40,7 @@ export const kvctlError = (message: string, hint?: string): KvctlError =>
 export const asServerErrorResponse = (error: unknown) =>
   isV2ApiError(error) && error.failure.kind === 'refused' ? error.failure.refusal : undefined
 
-type Told = Pick<SystemPorts, 'io' | 'program'>
+type Told = Pick<SystemAdapters, 'io' | 'program'>
 
 /** Prints a command's error and returns the exit code, which is 4 for errors from the store or the connection. */
 export function printFailure(told: Told, error: unknown, storeExit: number = exitCode.serverError): number {

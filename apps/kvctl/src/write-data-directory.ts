@@ -4,7 +4,7 @@
  */
 import { encodeSnapshotMetadata, randomLogIncarnationId } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
-import { createDataDirectory, randomClusterAndMemberIds, runThenCloseLog } from './create-data-directory.ts'
+import { createDataDirectory, randomClusterAndMemberIds, runThenCloseWal } from './create-data-directory.ts'
 import type { EtcdStore } from './etcd-directory.ts'
 
 /** Writes the imported etcd tree as a new kvd data directory. @throws KvctlError as `createDataDirectory` */
@@ -18,7 +18,7 @@ export async function writeDataDirectory(to: string, { store, index, term }: Etc
       directory: aside,
       identity: { ...randomClusterAndMemberIds(), extra: randomLogIncarnationId() },
     })
-    await runThenCloseLog(log, async () => {
+    await runThenCloseWal(log, async () => {
       const at = { index, term }
       const writer = await openSnapshots({ directory: aside }).create(at)
       await writer.write(encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))

@@ -2,7 +2,7 @@
 import { memoryIo } from '@cluster/cli'
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import type { ProgramName, SpawnResult, SystemPorts } from '../src/command.ts'
+import type { ProgramName, SpawnResult, SystemAdapters } from '../src/command.ts'
 import { runKvctl } from '../src/kvctl.ts'
 
 export type Ran = { readonly exit: number; readonly stdout: string; readonly stderr: string }
@@ -19,7 +19,7 @@ export type RunOptions = {
   /** Wall time; absent: that of this machine. */
   readonly nowMs?: number
   readonly start?: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<SpawnResult>
-  readonly resolveService?: SystemPorts['resolveService']
+  readonly resolveService?: SystemAdapters['resolveService']
 }
 
 /** On a busy machine an answer takes longer than the second that it waits by itself. A later flag counts more. */

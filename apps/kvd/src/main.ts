@@ -5,9 +5,9 @@ import {
   createLogger,
   createProcessMetrics,
   createSystemdNotifier,
-  type DaemonContext,
-  nodeProcessHost,
-  type ProcessHost,
+  type DaemonLifecycle,
+  nodeProcessControl,
+  type ProcessControl,
   runDaemon,
 } from '@cluster/daemon'
 import { ensureDirectory } from '@cluster/fs'
@@ -40,7 +40,7 @@ async function logOf({ logFormat, isDebug }: KvdConfig): Promise<KvdLog> {
   }
 }
 
-type EndingHost = ProcessHost & { readonly askedBy: () => string | undefined }
+type EndingHost = ProcessControl & { readonly askedBy: () => string | undefined }
 
 /**
  * A process host that exits as etcd does, by re-raising the signal that stopped it, so that the parent sees the cause.
@@ -50,9 +50,9 @@ const endingBySignal = (): EndingHost => {
   let asked: string | undefined
   return {
     askedBy: () => asked,
-    ...nodeProcessHost,
+    ...nodeProcessControl,
     listen: (handlers) =>
-      nodeProcessHost.listen({
+      nodeProcessControl.listen({
         ...handlers,
         terminate: (name) => {
           asked ??= name
@@ -60,7 +60,7 @@ const endingBySignal = (): EndingHost => {
         },
       }),
     finish: (code) => {
-      nodeProcessHost.finish(code)
+      nodeProcessControl.finish(code)
       if (code !== 0 || asked === undefined || process.pid === 1) return
       process.removeAllListeners(asked)
       process.kill(process.pid, asked)
@@ -117,7 +117,7 @@ function endIfRemoved(error: unknown, log: KvdLog): void {
   log.say('I', `etcdserver: ${error.hint}`)
 }
 
-async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: DaemonContext): Promise<void> {
+async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: DaemonLifecycle): Promise<void> {
   const { signal, onClose } = context
   const metrics = await createProcessMetrics()
   const notifier = createSystemdNotifier({ environment: process.env, pid: process.pid, clock: systemClock, log })

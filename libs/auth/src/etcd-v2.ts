@@ -32,7 +32,7 @@ export function withRootRole(user: User): User {
 }
 
 /** The principal of a user whose password has been verified. */
-export const principalOf = (user: User): Principal => ({ kind: 'user', name: user.name, roles: user.roles ?? [] })
+export const userToPrincipal = (user: User): Principal => ({ kind: 'user', name: user.name, roles: user.roles ?? [] })
 
 /**
  * Creates the rules for a set of stored roles.

@@ -1,4 +1,4 @@
-import { decide, etcdV2Rules, parseAuthorization, principalOf } from '@cluster/auth'
+import { decide, etcdV2Rules, parseAuthorization, userToPrincipal } from '@cluster/auth'
 
 const roles = new Map([
   ['guest', { name: 'guest', permissions: { read: ['/public/*'], write: [] } }],
@@ -10,7 +10,7 @@ const rules = etcdV2Rules((name) => roles.get(name))
 // Whoever checks the password does so between these two lines.
 const credentials = parseAuthorization('Basic YW5uOnNlY3JldA==')
 if (credentials.kind !== 'basic') throw new Error('nobody has said who he is')
-const principal = principalOf(ann)
+const principal = userToPrincipal(ann)
 
 for (const { key, isWrite } of [
   { key: '/services/db/address', isWrite: false },

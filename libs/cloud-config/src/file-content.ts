@@ -13,7 +13,7 @@ export type Gunzip = (packed: Uint8Array) => Uint8Array
 /**
  * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
  */
-export function decodeFiles(
+export function decodeWriteFiles(
   { config, places }: ParsedConfig,
   gunzip: Gunzip | undefined,
   report: FindingReporter,

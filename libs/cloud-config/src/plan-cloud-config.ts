@@ -8,7 +8,7 @@ import { decodeBytes } from '@cluster/unit-file'
 import { type Addresses, addressEnvVariable, substituteAddresses } from './addresses.ts'
 import { checkConfig } from './check-config.ts'
 import type { CloudConfig, UnitEntry } from './fields.ts'
-import { decodeFiles, type Gunzip } from './file-content.ts'
+import { decodeWriteFiles, type Gunzip } from './file-content.ts'
 import { type CloudConfigFinding, createFindingReporter, type FindingReporter } from './finding.ts'
 import {
   renderEtcEnvironment,
@@ -102,7 +102,7 @@ function readDocument(text: string, { gunzip }: TargetMachineFacts, report: Find
   }
   const reading = readConfig(root, report)
   checkConfig(reading, report)
-  return decodeFiles(reading, gunzip, report)
+  return decodeWriteFiles(reading, gunzip, report)
 }
 
 function planSteps(config: CloudConfig, machine: TargetMachineFacts): readonly ProvisioningStep[] {

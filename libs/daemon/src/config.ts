@@ -30,7 +30,7 @@ export type Configuration<Options extends Flags> = ParsedFlags<Options> & {
 }
 
 /** The result of reading the configuration: run the daemon, or print a text (help, version) and exit with 0. */
-export type ConfigOutcome<Options extends Flags> =
+export type ReadConfigResult<Options extends Flags> =
   | Configuration<Options>
   | { readonly kind: 'print'; readonly text: string }
 
@@ -43,7 +43,7 @@ export type ConfigOutcome<Options extends Flags> =
 export async function readConfig<Options extends Flags>(
   declaration: ConfigDeclaration<Options>,
   { argv, environment }: ConfigInput,
-): Promise<ConfigOutcome<Options>> {
+): Promise<ReadConfigResult<Options>> {
   const { name, version, environmentPrefix, options, defaultFile } = declaration
   const flags = readArguments(declaration, argv)
   if (flags.print === 'help') return { kind: 'print', text: renderHelp(declaration) }

@@ -12,12 +12,12 @@ export { mapFlag, pathFlag, quotedListFlag, secretFlag } from './flag-types.ts'
 export { createLogger, type LogLevel, logFormats } from './logger.ts'
 export { createMetrics, createProcessMetrics, type Metrics } from './metrics.ts'
 export { createSystemdNotifier } from './notify.ts'
-export { type DaemonContext, runDaemon } from './run.ts'
+export { type DaemonLifecycle, runDaemon } from './run.ts'
 export { Secret } from './secret.ts'
 
 // For daemons that replace a Go program and keep its flags and log format.
 
 export { type GoConfigNotice, readGoConfig } from './go-config.ts'
 export { renderLogFields, toSingleLine } from './log-line.ts'
-export { nodeProcessHost, type ProcessHost } from './process-host.ts'
+export { nodeProcessControl, type ProcessControl } from './process-host.ts'
 export { exitCodeForError } from './run.ts'

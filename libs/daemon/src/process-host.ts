@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
-export type ProcessHost = {
+export type ProcessControl = {
   /** Installs the handlers for the rest of the process's life. */
   readonly listen: (handlers: {
     /** Called for SIGTERM and SIGINT, and for SIGHUP if the terminal was closed or the daemon cannot reload. */
@@ -20,8 +20,8 @@ export type ProcessHost = {
   readonly finish: (code: number) => void
 }
 
-/** The `ProcessHost` that uses the signals, stderr and exit code of the real Node process. */
-export const nodeProcessHost: ProcessHost = {
+/** The `ProcessControl` that uses the signals, stderr and exit code of the real Node process. */
+export const nodeProcessControl: ProcessControl = {
   listen: ({ terminate, reload, uncaught }) => {
     // Every request in flight listens to the one stop signal, and there are hundreds when the store is slow. Node's
     // default limit of ten would warn of a leak; a real leak still exceeds this limit.

@@ -2,15 +2,15 @@ import { assert, ClusterError, silentLogger } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import { createVirtualClock } from '../test/virtual-clock.ts'
 import { DaemonError } from './errors.ts'
-import type { ProcessHost } from './process-host.ts'
-import { type DaemonContext, runDaemon } from './run.ts'
+import type { ProcessControl } from './process-host.ts'
+import { type DaemonLifecycle, runDaemon } from './run.ts'
 
-function processOf(main: (context: DaemonContext) => Promise<void>, shutdownTimeoutMs = 1000) {
+function processOf(main: (context: DaemonLifecycle) => Promise<void>, shutdownTimeoutMs = 1000) {
   const printed: string[] = []
   const ends: string[] = []
   const clock = createVirtualClock()
-  let handlers: Parameters<ProcessHost['listen']>[0] | undefined
-  const host: ProcessHost = {
+  let handlers: Parameters<ProcessControl['listen']>[0] | undefined
+  const host: ProcessControl = {
     listen: (given) => {
       handlers = given
     },
@@ -19,14 +19,14 @@ function processOf(main: (context: DaemonContext) => Promise<void>, shutdownTime
     finish: (code) => void ends.push(`finish ${code}`),
   }
   const done = runDaemon({ name: 'fleetd', main, log: silentLogger, shutdownTimeoutMs, clock, host })
-  const signal = (): Parameters<ProcessHost['listen']>[0] => {
+  const signal = (): Parameters<ProcessControl['listen']>[0] => {
     assert(handlers !== undefined, 'the daemon listens to signals')
     return handlers
   }
   return { done, printed, ends, clock, signal }
 }
 
-const untilStopped = ({ signal }: DaemonContext): Promise<void> =>
+const untilStopped = ({ signal }: DaemonLifecycle): Promise<void> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
 
 describe('runDaemon', () => {

@@ -6,9 +6,9 @@ import { type Clock, describeError, InvariantError, isClusterError, type Logger 
 import { systemClock } from '@cluster/prelude/system'
 import { DaemonError } from './errors.ts'
 import { redactUrlCredentials } from './printable.ts'
-import { nodeProcessHost, type ProcessHost } from './process-host.ts'
+import { nodeProcessControl, type ProcessControl } from './process-host.ts'
 
-export type DaemonContext = {
+export type DaemonLifecycle = {
   /** Fires on SIGTERM, SIGINT or a closed terminal. `main` should then finish essential work and return. */
   readonly signal: AbortSignal
   /** Registers a resource to close at shutdown. Resources are closed in reverse order. */
@@ -25,13 +25,13 @@ export type DaemonOptions = {
   readonly stoppingMessage?: string | undefined
   readonly name: string
   /** The daemon's main loop. Returning exits with 0; throwing prints the error and exits with another code. */
-  readonly main: (context: DaemonContext) => Promise<void>
+  readonly main: (context: DaemonLifecycle) => Promise<void>
   readonly log: Logger
   /** Time from the signal to a forced exit. Default: 30 s, well below systemd's TimeoutStopSec of 90 s. */
   readonly shutdownTimeoutMs?: number
   readonly clock?: Clock
   /** Replaces the real process in tests. */
-  readonly host?: ProcessHost
+  readonly host?: ProcessControl
 }
 
 /** The exit code for an error that ends a daemon: 2 for a usage error, otherwise 1. */
@@ -44,7 +44,7 @@ export async function runDaemon({
   log,
   shutdownTimeoutMs = 30_000,
   clock = systemClock,
-  host = nodeProcessHost,
+  host = nodeProcessControl,
   stoppingMessage = 'stopping',
 }: DaemonOptions): Promise<void> {
   const stop = new AbortController()

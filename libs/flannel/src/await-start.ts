@@ -4,7 +4,7 @@ import { jitteredBackoffMs } from '@cluster/prelude'
 import { type NetworkConfig, parseIp4, parseNetworkConfig } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
-import type { NetworkContext } from './membership.ts'
+import type { OverlayDeps } from './membership.ts'
 
 /** A parsed network configuration, or the reason why it is unusable. */
 export type NetworkConfigResult =
@@ -25,7 +25,7 @@ export function parseStoredConfig(text: string | undefined): NetworkConfigResult
 
 /** Waits without a timeout for a usable configuration; `undefined` on abort. Each problem is logged once. */
 export async function awaitNetworkConfig(
-  context: NetworkContext,
+  context: OverlayDeps,
   signal: AbortSignal,
 ): Promise<NetworkConfig | undefined> {
   const { view, keyspace, events } = context
@@ -53,7 +53,7 @@ const backoff = { initialMs: 200, maxMs: 5000 }
  * @throws FlannelError `flannel/no-external-interface` after the deadline
  */
 export async function awaitExternalInterface(
-  context: NetworkContext,
+  context: OverlayDeps,
   signal: AbortSignal,
 ): Promise<ExternalInterface | undefined> {
   const { findExternal, settings, clock, random, events } = context

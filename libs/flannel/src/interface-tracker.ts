@@ -5,9 +5,9 @@ import { createTrigger } from '@cluster/prelude'
 import { validateInterface } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
-import type { NetworkContext } from './membership.ts'
+import type { OverlayDeps } from './membership.ts'
 
-type ExternalFollowerOptions = Pick<NetworkContext, 'findExternal' | 'clock'> & {
+type ExternalFollowerOptions = Pick<OverlayDeps, 'findExternal' | 'clock'> & {
   readonly first: ExternalInterface
   /** Throws if the overlay cannot use the new interface; the previous one then stays in use. */
   readonly check: (found: ExternalInterface, signal: AbortSignal) => Promise<void>

@@ -13,12 +13,7 @@ import type { FlannelPhase } from './inspect/status.ts'
 import { prepareVxlanDevice } from './kernel/prepare-device.ts'
 import { removeRoutesBlockingEtcd } from './kernel/unblock-store-routes.ts'
 import { networkDeviceAlias } from './leases/keyspace.ts'
-import {
-  findStaleVxlanDevices,
-  type JoinedNetworkContext,
-  kernelObjectOwnership,
-  type NetworkContext,
-} from './membership.ts'
+import { findStaleVxlanDevices, type JoinedOverlay, kernelObjectOwnership, type OverlayDeps } from './membership.ts'
 import { findNetworkOverlap } from './peers/evaluate-lease.ts'
 import {
   type PreviousSubnetEnv,
@@ -28,7 +23,7 @@ import {
 } from './previous-run.ts'
 
 export type JoinResult = {
-  readonly membership: JoinedNetworkContext
+  readonly membership: JoinedOverlay
   readonly external: ExternalInterface
   /** The subnet of the last run. */
   readonly previous: Subnet | undefined
@@ -47,7 +42,7 @@ const freshMs = 1000
  *   `awaitExternalInterface` and `prepareVxlanDevice`
  */
 export async function joinNetwork(
-  context: NetworkContext,
+  context: OverlayDeps,
   onPhase: (phase: FlannelPhase) => void,
   signal: AbortSignal,
 ): Promise<JoinResult | undefined> {
@@ -103,14 +98,14 @@ export async function joinNetwork(
   throwIfProblem('flannel/network-overlaps', problem)
   const mac = await prepareVxlanDevice(newcomer, external, state, signal)
   const takesOver = await shouldAdoptRoutes({ ...context, previous, network }, state, signal)
-  const membership: JoinedNetworkContext = { ...newcomer, formerDevices, mac, takesOver }
+  const membership: JoinedOverlay = { ...newcomer, formerDevices, mac, takesOver }
   for (const { destination, gateway, device } of adoptedRoutes(state, kernelObjectOwnership(membership, external)))
     events.routeAdopted(`${destination} via ${gateway} dev ${device}`)
   return { membership, external, previous: previous.subnet, configText }
 }
 
 /** Observes links, addresses and routes. The overlay device's neighbours and FDB entries are read later. */
-async function observeKernel({ kernel, keyspace, clock }: NetworkContext, signal: AbortSignal) {
+async function observeKernel({ kernel, keyspace, clock }: OverlayDeps, signal: AbortSignal) {
   const atMs = clock.monotonicMs()
   const ownership = { devices: [], networks: [], routeProtocol, mark: networkDeviceAlias(keyspace) }
   return { atMs, state: await kernel.observe(ownership, signal) }

@@ -13,8 +13,8 @@ import { createFirewallReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
 import { createLeaseRenewer } from './leases/hold-lease.ts'
-import { buildLeaseAttributes, type JoinedNetworkContext, kernelObjectOwnership } from './membership.ts'
-import { extractLocalTopology, findNetworkOverlap, type LeaseEvaluationContext } from './peers/evaluate-lease.ts'
+import { buildLeaseAttributes, type JoinedOverlay, kernelObjectOwnership } from './membership.ts'
+import { extractLocalTopology, findNetworkOverlap, type LocalNodeFacts } from './peers/evaluate-lease.ts'
 import { createPeerCache } from './peers/peer-cache.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'
 
@@ -22,7 +22,7 @@ export type LeaseService = Awaited<ReturnType<typeof createLeaseService>>
 
 /** Wires the parts of the service for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts them. */
 export async function createLeaseService(
-  membership: JoinedNetworkContext,
+  membership: JoinedOverlay,
   lease: HeldLease,
   firstExternal: ExternalInterface,
 ) {
@@ -46,7 +46,7 @@ export async function createLeaseService(
 
   const ownership = (): Ownership =>
     kernelObjectOwnership({ ...membership, ...progress }, link.external(), tunnel?.device())
-  const local = (): LeaseEvaluationContext => {
+  const local = (): LocalNodeFacts => {
     const devices = new Set(ownership().devices.map(({ name }) => name))
     const device = backend.device ?? tunnel?.device()
     return { backend, network, ownKey, own, external: link.external(), device, mac, devices }

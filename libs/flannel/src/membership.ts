@@ -12,7 +12,7 @@ import type { FlannelDependencies } from './options.ts'
 import type { Settings } from './settings.ts'
 
 /** The dependencies (store, kernel, clock) and settings that all parts of one network's service share. */
-export type NetworkContext = Omit<FlannelDependencies, 'config'> & {
+export type OverlayDeps = Omit<FlannelDependencies, 'config'> & {
   readonly settings: Settings
   readonly keyspace: Keyspace
   readonly view: NetworkWatchCache
@@ -20,7 +20,7 @@ export type NetworkContext = Omit<FlannelDependencies, 'config'> & {
 }
 
 /** What a machine knows once it has joined a network. It does not change while the service runs. */
-export type JoinedNetworkContext = NetworkContext & {
+export type JoinedOverlay = OverlayDeps & {
   readonly config: NetworkConfig
   readonly backend: Backend
   /** The tunnel device's hardware address, where it has one. */
@@ -35,7 +35,7 @@ export type JoinedNetworkContext = NetworkContext & {
 
 /** The kernel objects that this network may change or delete. */
 export function kernelObjectOwnership(
-  basis: Omit<JoinedNetworkContext, keyof NetworkContext> & Pick<JoinedNetworkContext, 'keyspace'>,
+  basis: Omit<JoinedOverlay, keyof OverlayDeps> & Pick<JoinedOverlay, 'keyspace'>,
   external: ExternalInterface,
   tunDevice?: string,
 ): Ownership {
@@ -68,7 +68,7 @@ export const findStaleVxlanDevices = (
 
 /** The attributes that this machine publishes in its lease. */
 export function buildLeaseAttributes(
-  { backend, mac }: JoinedNetworkContext,
+  { backend, mac }: JoinedOverlay,
   { publicIp }: ExternalInterface,
 ): LeaseAttributes {
   return { publicIp: parseIp4(publicIp) ?? toIp4(0), backendType: backend.leaseType, backendData: backend.data?.(mac) }

@@ -4,7 +4,7 @@ import { type NetworkState, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type Net4, parseEnvFile, parseNet4, parsePreviousSubnet, type Subnet } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
 import { networkDeviceAlias } from './leases/keyspace.ts'
-import type { NetworkContext } from './membership.ts'
+import type { OverlayDeps } from './membership.ts'
 import type { SubnetFile } from './subnet-file.ts'
 
 export type PreviousSubnetEnv = { readonly subnet?: Subnet | undefined; readonly network?: Net4 | undefined }
@@ -30,7 +30,7 @@ export const parseSubnetFileNetwork = (text: string): Net4 | undefined =>
 export const previousNetworkCidrs = ({ network: former }: PreviousSubnetEnv, network: string): readonly string[] =>
   former === undefined || formatNet4(former) === network ? [] : [formatNet4(former)]
 
-type Start = Pick<NetworkContext, 'kernel' | 'keyspace'> & {
+type Start = Pick<OverlayDeps, 'kernel' | 'keyspace'> & {
   readonly previous: PreviousSubnetEnv
   readonly network: string
 }

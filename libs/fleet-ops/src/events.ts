@@ -9,7 +9,7 @@ import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
 import type { StartOutcome } from './wait/start-outcome.ts'
 
 /** An operation in progress. It yields events, and returns whether it succeeded for every unit. */
-export type Operation<Event> = AsyncGenerator<Event, boolean>
+export type OperationEvents<Event> = AsyncGenerator<Event, boolean>
 
 type UnitEvent<Kind, Fields = unknown> = { readonly kind: Kind; readonly unit: string } & Readonly<Fields>
 

@@ -2,7 +2,7 @@
 import type { PlacementExplanation } from '@cluster/fleet-api/browser'
 import { createPlanner } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
-import { createSnapshot } from './cluster/cluster-snapshot.ts'
+import { toClusterSnapshot } from './cluster/cluster-snapshot.ts'
 import { drainProgress } from './cluster/drain-progress.ts'
 import { predictPlacementImpact } from './explain/consequences.ts'
 import { planWhatIf, type WhatIfQuestion } from './explain/what-if.ts'
@@ -44,7 +44,7 @@ describe('results do not depend on the wording of messages', () => {
 
   it('the deciding line is found however fleetd words its reason', () => {
     const source = { file: 'units/db.service', text: '# ours\n[X-Fleet]\nMachineMetadata=disk=ssd\n' }
-    const { reasons, remedies } = explainStoredUnit(told, db, createSnapshot([db], machines), source)
+    const { reasons, remedies } = explainStoredUnit(told, db, toClusterSnapshot([db], machines), source)
     expect(reasons.map(({ machineId, line }) => [machineId, line])).toEqual([
       ['m2', { file: 'units/db.service', line: 3, text: 'MachineMetadata=disk=ssd' }],
       ['m3', undefined],
@@ -88,8 +88,8 @@ describe('results do not depend on the wording of messages', () => {
 describe('drain and what-if', () => {
   it('a drain does not wait for units that have moved or fit nowhere else', () => {
     const states = [{ name: 'web.service', machineId: 'm1' }]
-    const progress = (units: Parameters<typeof createSnapshot>[0]) =>
-      drainProgress(createSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
+    const progress = (units: Parameters<typeof toClusterSnapshot>[0]) =>
+      drainProgress(toClusterSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
     expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], stopping: [] })
     expect(progress([db, { ...web, machineId: undefined }])).toMatchObject({ leaving: ['web.service'] })
     expect(progress([db, { ...web, machineId: 'm2' }])).toEqual({
@@ -101,7 +101,7 @@ describe('drain and what-if', () => {
 
   it('units are not moved to a machine that is drained already', () => {
     const drained = machines.map((machine) => ({ ...machine, cordon: 'draining' as const }))
-    const { staying } = drainProgress(createSnapshot([db, web], drained), new Set(['m1']), [])
+    const { staying } = drainProgress(toClusterSnapshot([db, web], drained), new Set(['m1']), [])
     expect(staying).toEqual(['db.service', 'web.service'])
   })
 
@@ -109,7 +109,7 @@ describe('drain and what-if', () => {
     const withDrain = machines.map((machine) =>
       machine.id === 'm1' ? { ...machine, cordon: 'draining' as const } : machine,
     )
-    const snapshot = createSnapshot([db, web], withDrain)
+    const snapshot = toClusterSnapshot([db, web], withDrain)
     const planner = createPlanner(snapshot.state)
     const answerTo = (question: WhatIfQuestion) => {
       const plan = planWhatIf(question, planner, snapshot)
@@ -133,13 +133,13 @@ describe('drain and what-if', () => {
     const socket = { name: 'db.socket', options: [], targetState: 'launched', machineId: 'm1' }
     const file = { ...socket, machineId: undefined }
     const source = { file: 'db.socket', text: '[Socket]\nListenStream=1\n' }
-    const why = predictUnitPlacement('db.socket', [], createSnapshot([db], machines), source)
+    const why = predictUnitPlacement('db.socket', [], toClusterSnapshot([db], machines), source)
     expect(why.reasons.map(({ machineId, fits, rule }) => [machineId, fits, rule])).toEqual([
       ['m1', true, 'fits'],
       ['m2', false, 'peer-missing'],
     ])
-    const movesFor = (units: Parameters<typeof createSnapshot>[0], kind: 'add' | 'remove') => {
-      const snapshot = createSnapshot(units, machines)
+    const movesFor = (units: Parameters<typeof toClusterSnapshot>[0], kind: 'add' | 'remove') => {
+      const snapshot = toClusterSnapshot(units, machines)
       const planner = createPlanner(snapshot.state)
       const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMachineMetadata=disk=hdd\n'
       const files = { files: new Map([['db.service', { kind: 'text', text } as const]]), dropIns: new Map() }
@@ -169,7 +169,7 @@ describe('drain and what-if', () => {
       { kind: 'no-such-metadata', wanted: 'zone', known: ['disk'] },
     ],
   ])('%j fails with a reason', (question, error) => {
-    const snapshot = createSnapshot([db, web], machines)
+    const snapshot = toClusterSnapshot([db, web], machines)
     expect(planWhatIf(question, createPlanner(snapshot.state), snapshot)).toMatchObject({ ok: false, error })
   })
 })

@@ -15,7 +15,7 @@ import { readSnapshot } from './cluster/read-snapshot.ts'
 import { type ClusterStatus, readClusterStatus } from './cluster/status.ts'
 import type { OpsContext } from './context.ts'
 import { FleetOpsError, failureEventToError, notFoundError, submissionError, timeoutError } from './errors.ts'
-import type { Operation, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
+import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import { type PlacementImpact, predictPlacementImpact } from './explain/consequences.ts'
 import { explainUnit } from './explain/explain-unit.ts'
 import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './explain/what-if.ts'
@@ -139,7 +139,7 @@ type Call = {
 }
 
 /** Runs an operation, and throws at the first event that reports a failure. */
-async function complete(call: Call, operation: (call: Call) => Operation<FleetOpsEvent>): Promise<void> {
+async function complete(call: Call, operation: (call: Call) => OperationEvents<FleetOpsEvent>): Promise<void> {
   const isDone = await runOperation(operation(call), (event) => {
     call.onEvent?.(event)
     const error = failureEventToError(event)
@@ -162,11 +162,11 @@ function submitText({ context, name }: Call, verb: 'submit' | 'start', text: str
   return submitUnits(context, { verb, args: [name], files, replace: text !== undefined })
 }
 
-async function* submit(call: Call, text: string): Operation<FleetOpsEvent> {
+async function* submit(call: Call, text: string): OperationEvents<FleetOpsEvent> {
   return (yield* submitText(call, 'submit', text)) !== undefined
 }
 
-async function* start(call: Call, text: string | undefined): Operation<FleetOpsEvent> {
+async function* start(call: Call, text: string | undefined): OperationEvents<FleetOpsEvent> {
   const submitted = yield* submitText(call, 'start', text)
   if (submitted === undefined) return false
   // Wait for this unit file's hash even if the file was stored already: another client may have sent it a moment ago.
@@ -174,13 +174,13 @@ async function* start(call: Call, text: string | undefined): Operation<FleetOpsE
   return yield* activateUnits(call.context, units, { verb: 'start', waitForOriginals: true, timeoutMs: call.timeoutMs })
 }
 
-async function* stop(call: Call): Operation<FleetOpsEvent> {
+async function* stop(call: Call): OperationEvents<FleetOpsEvent> {
   const { context, name, timeoutMs } = call
   const [unit, states] = await Promise.all([getUnit(call), context.fleet.listStates({ unit: name }, context.signal)])
   return yield* stopUnits(context, [unit], { verb: 'stop', states, onlyIfRunning: new Set([name]), timeoutMs })
 }
 
-async function* waitFor(call: Call, condition: WaitCondition): Operation<FleetOpsEvent> {
+async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {
   const { context, name, timeoutMs } = call
   const holds = typeof condition === 'function' ? condition : preconditions[condition]
   const check = (_: string, status: UnitStatus) => ({ isDone: holds(status) })

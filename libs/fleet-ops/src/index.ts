@@ -10,7 +10,7 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 // Operations on units, as events.
 
 export { emptyOnError, type OpsContext } from './context.ts'
-export type { MachineStartResult, Operation, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
+export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export {
   compileUnitGlob,
@@ -34,7 +34,7 @@ export {
   type SubmissionNotice,
   type SubmissionPlan,
   type SubmissionStep,
-  type SubmittingVerb,
+  type SubmitCommandName,
 } from './units/submission.ts'
 export {
   type SubmissionErrorText,
@@ -63,10 +63,10 @@ export { watchClusterChanges } from './cluster/changes.ts'
 export { type AccessQuestion, accessVerbs, checkAccess } from './cluster/check-access.ts'
 export {
   type ClusterSnapshot,
-  createSnapshot,
   isGlobal,
   type ListedMachine,
   type ListedUnitState,
+  toClusterSnapshot,
 } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
 export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'

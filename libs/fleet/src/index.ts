@@ -23,7 +23,7 @@ export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { createIncrementalPlan } from './engine/incremental-plan.ts'
 export {
   type CopyResult,
-  copyState,
+  copyStoreKeys,
   type FinishMigrationResult,
   finishMigration,
   type StoreMigrationOptions,

@@ -3,7 +3,7 @@ import type { Kv } from '@cluster/kv'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { createChangeBuffer } from './engine/change-buffer.ts'
+import { createRegistryChangeBuffer } from './engine/change-buffer.ts'
 import { createFleetEvents } from './events.ts'
 import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
 import { encodeLease, encodeMachine } from './registry/codec.ts'
@@ -105,7 +105,7 @@ it('a large registry is read with yields, and the previous view stays until the 
   for (const id of ids) await register(id, '1')
   const connection = store.connect()
   const observed = observe(connection, clock)
-  const touched = createChangeBuffer(observed)
+  const touched = createRegistryChangeBuffer(observed)
   const takeChanged = () => {
     const view = observed.view()
     return view && touched.take(view)

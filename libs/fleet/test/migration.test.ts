@@ -4,7 +4,7 @@ import { createModelKv, type ModelKv } from '@cluster/testing'
 import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
 import {
-  copyState,
+  copyStoreKeys,
   createKeyspace,
   defaultPrefix,
   finishMigration,
@@ -63,7 +63,7 @@ const startsAndStops = ({ machines }: TestCluster): readonly string[] =>
 it('hashes of passwords come along, although they are outside the registry', async () => {
   const { cluster, to, there } = await start()
   await cluster.ask('PUT', '/fleet/v1/access/ann', { password: 'long enough' })
-  await copyState(there)
+  await copyStoreKeys(there)
   expect((await to.range(there.keyspace.passwords)).entries).toHaveLength(1)
 })
 
@@ -71,8 +71,8 @@ it('machine by machine: no unit stops or starts, and what was submitted meanwhil
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)
   expect(before).toHaveLength(3)
-  expect(await copyState(there)).toMatchObject({ removed: 0 })
-  expect(await copyState(there)).toMatchObject({ written: 0, removed: 0 })
+  expect(await copyStoreKeys(there)).toMatchObject({ removed: 0 })
+  expect(await copyStoreKeys(there)).toMatchObject({ written: 0, removed: 0 })
   await during(cluster, switchStore(there))
   const said = cluster.machines.flatMap(({ log }) =>
     log.filter(({ message }) => /moving to another store/.test(message)),
@@ -133,32 +133,34 @@ it('a migration can be rolled back, before and after it is finished', async () =
 it('a store that somebody else uses is not touched', async () => {
   const { cluster, to, there } = await start()
   await to.put('/coreos.com/network/config', 'of another overlay')
-  await expect(copyState(there)).rejects.toMatchObject({
+  await expect(copyStoreKeys(there)).rejects.toMatchObject({
     code: 'fleet/store-in-use',
     message: expect.stringContaining('/coreos.com/network/config'),
   })
   await to.put(`${defaultPrefix}/machines/${idOf(7)}/object`, '{}', { ttlSeconds: 30 })
   await expect(switchStore(there)).rejects.toMatchObject({ code: 'fleet/store-in-use' })
   expect(to.revision()).toBe(2)
-  await expect(copyState({ ...there, to: cluster.store.connect() })).rejects.toMatchObject({
+  await expect(copyStoreKeys({ ...there, to: cluster.store.connect() })).rejects.toMatchObject({
     code: 'fleet/store-in-use',
   })
   // The two stores the wrong way round.
-  await expect(copyState({ ...there, from: createModelKv(), to })).rejects.toMatchObject({ code: 'fleet/store-in-use' })
-  await expect(copyState({ ...there, prefixes: ['/'] })).rejects.toMatchObject({ code: 'fleet/migration-failed' })
+  await expect(copyStoreKeys({ ...there, from: createModelKv(), to })).rejects.toMatchObject({
+    code: 'fleet/store-in-use',
+  })
+  await expect(copyStoreKeys({ ...there, prefixes: ['/'] })).rejects.toMatchObject({ code: 'fleet/migration-failed' })
 })
 
 it('an empty store is not copied over an earlier copy', async () => {
   const { to, there } = await start()
-  const { entries } = await copyState(there)
+  const { entries } = await copyStoreKeys(there)
   await using empty = createModelKv()
-  await expect(copyState({ ...there, from: empty })).rejects.toMatchObject({ code: 'fleet/migration-failed' })
+  await expect(copyStoreKeys({ ...there, from: empty })).rejects.toMatchObject({ code: 'fleet/migration-failed' })
   expect((await to.range('/')).entries).toHaveLength(entries + 1)
 })
 
 it('if the last copy fails the engines of the old store go on', async () => {
   const { cluster, to, there } = await start()
-  await copyState(there)
+  await copyStoreKeys(there)
   const switching = switchStore(there)
   await cluster.clock.advance(1000)
   expect(await cluster.value('engine/version')).toBe('999')
@@ -198,7 +200,7 @@ it.each([
 
 it('if the old store is lost in the last copy, the failure says how its engines are let go', async () => {
   const { cluster, there, back } = await start()
-  await copyState(there)
+  await copyStoreKeys(there)
   const switching = switchStore(there)
   await cluster.clock.advance(1000)
   cluster.store.setUnavailable(true)
@@ -232,7 +234,11 @@ it('a migration that is killed at any request and repeated has the same result',
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)
   const finish = (migration: StoreMigrationOptions): Promise<unknown> => finishMigration(migration, true)
-  const steps: readonly ((migration: StoreMigrationOptions) => Promise<unknown>)[] = [copyState, switchStore, finish]
+  const steps: readonly ((migration: StoreMigrationOptions) => Promise<unknown>)[] = [
+    copyStoreKeys,
+    switchStore,
+    finish,
+  ]
   for (const step of steps) {
     for (let count = 0, isKilled = true; isKilled; count++) {
       const requests = { left: count }

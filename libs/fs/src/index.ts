@@ -8,7 +8,7 @@ export {
   type LockConflict,
   type LockHolder,
   lockDirectory,
-  lockPathOf,
+  lockSubdirectory,
   readLockHolder,
 } from './lock-directory.ts'
 export {

@@ -69,7 +69,7 @@ type Holder = {
 const attemptsMax = 100
 
 /** The subdirectory that holds the lock files of a directory. */
-export const lockPathOf = (directory: string): string => join(directory, 'lock')
+export const lockSubdirectory = (directory: string): string => join(directory, 'lock')
 
 /**
  * Locks `directory`, which must exist, without waiting. The lock ends with `release` or with the process.
@@ -78,7 +78,7 @@ export const lockPathOf = (directory: string): string => join(directory, 'lock')
  * @throws the system's error
  */
 export function lockDirectory(directory: string, label?: string): Result<DirectoryLock, LockConflict> {
-  const folder = lockPathOf(directory)
+  const folder = lockSubdirectory(directory)
   try {
     mkdirSync(folder, { mode: 0o700 })
   } catch (error) {
@@ -106,7 +106,7 @@ export function lockDirectory(directory: string, label?: string): Result<Directo
 
 /** The process that holds the lock of a directory; undefined if the directory is not locked. */
 export function readLockHolder(directory: string): LockHolder | undefined {
-  const folder = lockPathOf(directory)
+  const folder = lockSubdirectory(directory)
   const highest = existsSync(folder) ? numbersIn(folder).at(-1) : undefined
   const holder = highest === undefined ? undefined : readHolder(join(folder, fileName(highest)))
   return holder !== undefined && holder !== 'vanished' && isAlive(folder, holder) ? describeHolder(holder) : undefined

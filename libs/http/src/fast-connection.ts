@@ -15,10 +15,10 @@ import {
   badRequest,
   type ErrorResponse,
   findHeaderValue,
-  type HeaderBlock,
   headersTooLarge,
   isTokenByte,
-  parseHeaderBlock,
+  type ParsedHeaders,
+  parseHeaderLines,
   parseRequestLine,
   type RequestLine,
   requestTooSlow,
@@ -31,7 +31,7 @@ import { ChunkedReader, emptyBody, GrowableBodyBuffer } from './request-body.ts'
 import { dateHeader, decodeLatin1, mayHaveBody, renderErrorResponse, statusLine } from './write-response.ts'
 
 /** The state that all connections of a listener share. */
-export type ConnectionContext = {
+export type SharedListenerState = {
   readonly handler: ExchangeHandler
   readonly limits: Required<ExchangeLimits>
   readonly capacity: ConnectionLimiter
@@ -39,7 +39,7 @@ export type ConnectionContext = {
   readonly log: Logger
   readonly deadlines: DeadlineTracker<Connection>
   /** A cache of recently parsed header blocks. Clients of the same kind send identical headers, and share one entry. */
-  readonly recentBlocks: HeaderBlock[]
+  readonly recentBlocks: ParsedHeaders[]
   readonly open: Set<Connection>
   guard: HostOriginCheck
   isUnix: boolean
@@ -71,7 +71,7 @@ type Phase = 'none' | 'head' | 'body' | 'ahead' | 'stall' | 'linger'
 /** A request whose head is parsed and whose body is incomplete. */
 type Incoming = {
   readonly line: RequestLine
-  readonly block: HeaderBlock
+  readonly block: ParsedHeaders
   readonly body: GrowableBodyBuffer
   readonly chunked: ChunkedReader | undefined
   leftBytes: number
@@ -79,7 +79,7 @@ type Incoming = {
 
 export class Connection implements EvictableConnection {
   readonly #socket: Socket
-  readonly #context: ConnectionContext
+  readonly #context: SharedListenerState
   #peer: HttpPeer | undefined
   /** The input buffer. Its unread part is from `#from` to `#to`. */
   #input: Buffer | undefined
@@ -89,7 +89,7 @@ export class Connection implements EvictableConnection {
   /** The number of unread bytes that were already scanned without finding the end of the head. */
   #scannedBytes = 0
   #hasSkippedEmptyLine = false
-  #block: HeaderBlock | undefined
+  #block: ParsedHeaders | undefined
   #incoming: Incoming | undefined
   #exchange: FastExchange | undefined
   /** The size of large request headers that stay in memory while their response is streamed. */
@@ -111,7 +111,7 @@ export class Connection implements EvictableConnection {
   #isDiscarding = false
   #discardedBytes = 0
 
-  constructor(socket: Socket, context: ConnectionContext) {
+  constructor(socket: Socket, context: SharedListenerState) {
     this.#socket = socket
     this.#context = context
     context.open.add(this)
@@ -135,7 +135,7 @@ export class Connection implements EvictableConnection {
     return this.#isBlocked
   }
 
-  get context(): ConnectionContext {
+  get context(): SharedListenerState {
     return this.#context
   }
 
@@ -327,13 +327,13 @@ export class Connection implements EvictableConnection {
     return this.#takeHead(input, line, block, this.#from + headBytes)
   }
 
-  #blockOf(input: Buffer, text: string, from: number, to: number): HeaderBlock | ErrorResponse {
+  #blockOf(input: Buffer, text: string, from: number, to: number): ParsedHeaders | ErrorResponse {
     const recent = this.#context.recentBlocks
     for (const block of recent) {
       if (block.text.length === to - from && text.startsWith(block.text, from)) return block
     }
     // Decode again from the buffer: a slice of `text` would keep the request line in memory while the block is cached.
-    const block = parseHeaderBlock(input.toString('latin1', this.#from + from, this.#from + to))
+    const block = parseHeaderLines(input.toString('latin1', this.#from + from, this.#from + to))
     if (block.kind === 'refusal') return block
     // The Host and Origin check runs only for header blocks that are not cached, so identical headers are checked once.
     const refusal = this.#context.guard((name) => findHeaderValue(block, name))
@@ -348,7 +348,7 @@ export class Connection implements EvictableConnection {
     return block
   }
 
-  #takeHead(input: Buffer, line: RequestLine | ErrorResponse, block: HeaderBlock, headEnd: number): boolean {
+  #takeHead(input: Buffer, line: RequestLine | ErrorResponse, block: ParsedHeaders, headEnd: number): boolean {
     if (line.kind === 'refusal') return this.#refuse(line)
     const refusal = validateRequestHead(line, block)
     if (refusal !== undefined) return this.#refuse(refusal)
@@ -393,7 +393,7 @@ export class Connection implements EvictableConnection {
     return this.#dispatch(line, block, body.whole(), body.isCut)
   }
 
-  #dispatch(line: RequestLine, block: HeaderBlock, body: Uint8Array, isBodyCut: boolean): boolean {
+  #dispatch(line: RequestLine, block: ParsedHeaders, body: Uint8Array, isBodyCut: boolean): boolean {
     if (this.#phase !== 'none') this.#stopWaiting()
     if (isBodyCut) {
       this.#isDiscarding = true
@@ -621,7 +621,7 @@ class FastExchange implements Exchange, ResponseStream {
   body: Uint8Array
   readonly isBodyCut: boolean
   readonly #connection: Connection
-  readonly #block: HeaderBlock
+  readonly #block: ParsedHeaders
   readonly #minorVersion: 0 | 1
   #state: 'open' | 'streaming' | 'done' | 'gone' = 'open'
   #isChunked = false
@@ -629,7 +629,7 @@ class FastExchange implements Exchange, ResponseStream {
   #onGone: (() => void)[] | undefined
   #onDrain: (() => void) | undefined
 
-  constructor(connection: Connection, line: RequestLine, block: HeaderBlock, body: Uint8Array, isBodyCut: boolean) {
+  constructor(connection: Connection, line: RequestLine, block: ParsedHeaders, body: Uint8Array, isBodyCut: boolean) {
     this.method = line.method
     this.target = line.target
     this.body = body

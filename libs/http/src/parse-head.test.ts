@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { findHeaderValue, parseHeaderBlock, parseRequestLine } from './parse-head.ts'
+import { findHeaderValue, parseHeaderLines, parseRequestLine } from './parse-head.ts'
 
 const lineOf = (text: string) => parseRequestLine(text, 0, text.length)
 
@@ -46,14 +46,14 @@ const values = fc.stringMatching(/^(?:[!-~\x80-\xff](?:[\t -~\x80-\xff]{0,20}[!-
 const blanks = fc.stringMatching(/^[ \t]{0,3}$/)
 const special = new Set(['host', 'expect', 'connection', 'content-length', 'transfer-encoding'])
 
-describe('parseHeaderBlock', () => {
+describe('parseHeaderLines', () => {
   it('finds each first value again, whatever the case of its name', () => {
     const fields = fc.array(fc.tuple(tokens, blanks, values, blanks))
     fc.assert(
       fc.property(fields, (all) => {
         const list = all.filter(([name]) => !special.has(name.toLowerCase()))
         const text = `${list.map(([name, before, value, after]) => `${name}:${before}${value}${after}\r\n`).join('')}\r\n`
-        const block = parseHeaderBlock(text)
+        const block = parseHeaderLines(text)
         if (block.kind === 'refusal') throw new Error(block.reason)
         for (const [name] of list) {
           const first = list.find((other) => other[0].toLowerCase() === name.toLowerCase())
@@ -69,7 +69,7 @@ describe('parseHeaderBlock', () => {
     fc.assert(
       fc.property(texts, (text) => {
         expect(['line', 'refusal']).toContain(lineOf(text).kind)
-        expect(['block', 'refusal']).toContain(parseHeaderBlock(`${text.replaceAll('\r\n', '')}\r\n\r\n`).kind)
+        expect(['block', 'refusal']).toContain(parseHeaderLines(`${text.replaceAll('\r\n', '')}\r\n\r\n`).kind)
       }),
     )
   })
@@ -82,6 +82,6 @@ describe('parseHeaderBlock', () => {
     ['Expect: more\r\n\r\n', { expects: 'unknown' }],
     ['\r\n', { hostCount: 0, wantsClose: false, expects: 'nothing', text: '\r\n' }],
   ])('knows what %j says', (text, expected) => {
-    expect(parseHeaderBlock(text)).toMatchObject(expected)
+    expect(parseHeaderLines(text)).toMatchObject(expected)
   })
 })

@@ -26,7 +26,7 @@ export type RequestLine = {
 }
 
 /** The parsed header lines of a request. It excludes the request line, so many requests can share one block. */
-export type HeaderBlock = {
+export type ParsedHeaders = {
   readonly kind: 'block'
   /** From the byte after the request line to the end of the empty line. */
   readonly text: string
@@ -160,14 +160,14 @@ function hasValidEscapes(target: string): boolean {
 }
 
 /** Reads header lines, each ended by CRLF, and the empty line after them, which must be the end of `text`. */
-export function parseHeaderBlock(text: string): HeaderBlock | ErrorResponse {
+export function parseHeaderLines(text: string): ParsedHeaders | ErrorResponse {
   const positions: number[] = []
   let contentLengthBytes = -1
   let isChunked = false
   let hostCount = 0
   let wantsClose = false
   let wantsKeepAlive = false
-  let expects: HeaderBlock['expects'] = 'nothing'
+  let expects: ParsedHeaders['expects'] = 'nothing'
 
   for (let from = 0; from < text.length - 2; ) {
     const to = text.indexOf('\r\n', from)
@@ -237,7 +237,7 @@ export function parseHeaderBlock(text: string): HeaderBlock | ErrorResponse {
 }
 
 /** The checks that need both the request line and the headers. Returns the error response, if any. */
-export function validateRequestHead({ minorVersion }: RequestLine, block: HeaderBlock): ErrorResponse | undefined {
+export function validateRequestHead({ minorVersion }: RequestLine, block: ParsedHeaders): ErrorResponse | undefined {
   if (minorVersion === 1) {
     if (block.hostCount === 0) return missingHost
     return block.expects === 'unknown' ? unknownExpectation : undefined
@@ -246,7 +246,7 @@ export function validateRequestHead({ minorVersion }: RequestLine, block: Header
 }
 
 /** The first value of a header by its lower-case name, without surrounding whitespace. */
-export function findHeaderValue({ text, positions }: HeaderBlock, name: string): string | undefined {
+export function findHeaderValue({ text, positions }: ParsedHeaders, name: string): string | undefined {
   for (let at = 0; at < positions.length; at += 4) {
     const from = positions[at] ?? 0
     if ((positions[at + 1] ?? 0) - from === name.length && isNamed(text, from, name)) {

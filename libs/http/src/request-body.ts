@@ -1,5 +1,5 @@
 /** Buffers a request body up to a size limit, and decodes chunked encoding. */
-import { badRequest, type ErrorResponse, parseHeaderBlock } from './parse-head.ts'
+import { badRequest, type ErrorResponse, parseHeaderLines } from './parse-head.ts'
 
 /**
  * A chunk size with its extensions (`;name`, `;name=value` or `;name="value"`). RFC 9112's "bad whitespace" is not
@@ -126,7 +126,7 @@ export class ChunkedReader {
           if (this.#trailers.length > chunkExtrasBytesMax) return badRequest
           if (line !== '') break
           // Trailers are not used, but they are validated: a line that is not a header could be a smuggled request.
-          const read = parseHeaderBlock(this.#trailers)
+          const read = parseHeaderLines(this.#trailers)
           return read.kind === 'block' ? { kind: 'done', readTo: at } : badRequest
         }
         default:

@@ -8,7 +8,7 @@ import { createHostOriginCheck } from './browser-guard.ts'
 import { evictOldestIdleConnection, processConnectionLimiter } from './capacity.ts'
 import { DeadlineTracker } from './deadlines.ts'
 import { type ExchangeHandler, type ExchangeServeOptions, withDefaultExchangeLimits } from './exchange.ts'
-import { Connection, type ConnectionContext } from './fast-connection.ts'
+import { Connection, type SharedListenerState } from './fast-connection.ts'
 import { listenerBaseUrl, startListening } from './listen-on.ts'
 import { tooManyConnections } from './parse-head.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
@@ -34,7 +34,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
   const limits = withDefaultExchangeLimits(options.limits ?? {})
   const shortestMs = Math.min(limits.headTimeoutMs, limits.bodyTimeoutMs, limits.stallTimeoutMs)
   const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
-  const context: ConnectionContext = {
+  const context: SharedListenerState = {
     handler,
     limits,
     capacity,

@@ -4,7 +4,7 @@
  */
 
 import { describeError } from '@cluster/prelude'
-import type { ClientContext } from './connect-options.ts'
+import type { EtcdClientState } from './connect-options.ts'
 import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
 
@@ -16,7 +16,7 @@ export type SavedMemberList = {
 }
 
 type FollowMembersOptions = SavedMemberList &
-  Pick<ClientContext, 'endpoints' | 'clock' | 'random' | 'log'> & {
+  Pick<EtcdClientState, 'endpoints' | 'clock' | 'random' | 'log'> & {
     /** The client URLs of all members. */
     readonly list: () => Promise<readonly string[]>
   }

@@ -44,7 +44,7 @@ export type EtcdStore = Kv &
   }
 
 /** What all requests of one client share: its options with their defaults, and the health of its endpoints. */
-export type ClientContext = ReturnType<typeof createClientContext>
+export type EtcdClientState = ReturnType<typeof createEtcdClientState>
 
 /**
  * Validates the options and fills in their defaults.
@@ -52,7 +52,7 @@ export type ClientContext = ReturnType<typeof createClientContext>
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function createClientContext(options: EtcdConnectOptions) {
+export function createEtcdClientState(options: EtcdConnectOptions) {
   const { prefix = '/', password = '', requestTimeoutMs = 1000, probeMs = 1000 } = options
   const { clock = systemClock, random = systemRandom, log = silentLogger } = options
   checkPrefix(prefix)

@@ -2,7 +2,7 @@
 
 import { createHttpClient } from '@cluster/http'
 import { autoSyncEndpoints, listClientUrls } from './auto-sync.ts'
-import { createClientContext, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
+import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpointHealth } from './exchange.ts'
 import { basicAuthorization } from './redirects.ts'
@@ -14,7 +14,7 @@ import { basicAuthorization } from './redirects.ts'
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
 export function connectEtcd2(options: EtcdConnectOptions): EtcdStore {
-  const context = createClientContext(options)
+  const context = createEtcdClientState(options)
   const client = createHttpClient(context)
   const connection = { ...context, client, authorization: basicAuthorization(context) }
   const closing = new AbortController()

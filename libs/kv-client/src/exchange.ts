@@ -14,7 +14,7 @@ import {
 } from '@cluster/http'
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
-import type { ClientContext } from './connect-options.ts'
+import type { EtcdClientState } from './connect-options.ts'
 import type { Endpoint } from './endpoints.ts'
 import { abortedError } from './errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failover.ts'
@@ -23,7 +23,7 @@ import { fetchWithRedirects } from './redirects.ts'
 import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
 
 /** What all v2 requests of one client share. `authorization` is the value of that header. */
-export type V2Connection = ClientContext & { readonly client: HttpClient; readonly authorization: string | undefined }
+export type V2Connection = EtcdClientState & { readonly client: HttpClient; readonly authorization: string | undefined }
 
 export type KeysRequest = {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE'

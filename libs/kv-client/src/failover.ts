@@ -2,7 +2,7 @@
 
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import type { ClientContext } from './connect-options.ts'
+import type { EtcdClientState } from './connect-options.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 /** The result of sending a request to one endpoint. */
@@ -61,7 +61,7 @@ export const mostInformativeError = (failures: readonly KvError[]): KvError =>
   )
 
 /** Combines the failures of all endpoints into one error, with the most informative code among them. */
-export function allEndpointsFailedError(failures: readonly KvError[], context: ClientContext): KvError {
+export function allEndpointsFailedError(failures: readonly KvError[], context: EtcdClientState): KvError {
   const { endpoints, requestTimeoutMs } = context
   const best = mostInformativeError(failures)
   if (failures.length === 1 || best.code === 'kv/refused') return best

@@ -30,7 +30,7 @@ export type {
 } from './v2-api/keys.ts'
 export type { V2Member, V2Members } from './v2-api/members.ts'
 export type { V2LoggedRequest } from './v2-api/requester.ts'
-export { canonicalKey, type V2Value } from './v2-api/target.ts'
+export { canonicalKey, type TextOrBytes } from './v2-api/target.ts'
 export { createV2Api, type V2Api, type V2ApiOptions, type V2Health } from './v2-api/v2-api.ts'
 export type { V2Node } from './v2-response.ts'
 

@@ -3,9 +3,9 @@
  */
 
 import { describeError } from '@cluster/prelude'
-import type { ClientContext } from './connect-options.ts'
+import type { EtcdClientState } from './connect-options.ts'
 
-type ReportMembersOptions = Pick<ClientContext, 'clock' | 'random' | 'log'> & {
+type ReportMembersOptions = Pick<EtcdClientState, 'clock' | 'random' | 'log'> & {
   readonly endpoints: readonly string[]
   /** Checks one endpoint, and throws if it is unhealthy. */
   readonly ask: (endpoint: string) => Promise<void>

@@ -9,12 +9,12 @@ import { fromReplicaError, KvServerError } from './errors.ts'
 import type { ClusterJoinInfo } from './join-cluster.ts'
 import {
   addMemberCommand,
-  clusterIdOf,
   clusterVersionCommand,
-  clusterVersionOf,
+  deriveClusterId,
+  deriveMemberId,
   isRemovedMember,
-  memberIdOf,
   publishMemberCommand,
+  readClusterVersion,
   readMember,
   readMembers,
 } from './membership.ts'
@@ -52,7 +52,7 @@ export function deriveInitialMembers(settings: Membership): readonly InitialMemb
   const { peerUrls, clusterToken, founders = [peerUrls] } = settings
   // Sorted, so that all members write the same first entry whatever the order in their settings.
   return founders
-    .map((urls) => ({ id: memberIdOf(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
+    .map((urls) => ({ id: deriveMemberId(urls.map(byteStringOf), { clusterToken }), peerUrls: [...urls].sort() }))
     .sort((left, right) => (left.id < right.id ? -1 : 1))
 }
 
@@ -60,8 +60,8 @@ export function deriveInitialMembers(settings: Membership): readonly InitialMemb
 export function deriveMemberAndClusterId(settings: Membership): Omit<ClusterJoinInfo, 'members'> {
   const { joins } = settings
   if (joins !== undefined) return { memberId: joins.memberId, clusterId: joins.clusterId }
-  const memberId = memberIdOf(settings.peerUrls.map(byteStringOf), settings)
-  return { memberId, clusterId: clusterIdOf(deriveInitialMembers(settings).map(({ id }) => id)) }
+  const memberId = deriveMemberId(settings.peerUrls.map(byteStringOf), settings)
+  return { memberId, clusterId: deriveClusterId(deriveInitialMembers(settings).map(({ id }) => id)) }
 }
 
 /**
@@ -98,7 +98,7 @@ export async function bootstrap(
   // Retried after a timeout, because the other members may be down just now. The write is idempotent.
   const isPatient = (): boolean => replica.members.length > 1 && signal?.aborted !== true
   await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }), isPatient)
-  if (clusterVersionOf(store) !== undefined) return
+  if (readClusterVersion(store) !== undefined) return
   // Every founding member tries to set the cluster version, and the first write wins. Leaving it to the first leader is
   // not enough, because that member may fail before it gets here.
   const version = clusterVersionCommand(settings.clusterVersion)

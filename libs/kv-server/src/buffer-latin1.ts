@@ -8,7 +8,7 @@ const nativeFrom = 24
  * Creates a Latin-1 codec for a single caller. It caches the `Buffer` view of the last byte array, because
  * consecutive calls usually pass the same array.
  */
-export function createBufferLatin1(): Latin1Codec {
+export function createBufferLatin1Codec(): Latin1Codec {
   let lastBytes: Uint8Array | undefined
   let lastView: Buffer = Buffer.alloc(0)
   const viewOf = (bytes: Uint8Array): Buffer => {

@@ -28,7 +28,6 @@ import {
 import {
   type Command,
   type Compare,
-  clientPath,
   type DeadlineMs,
   eventSizeBytes,
   type ListedNode,
@@ -37,6 +36,7 @@ import {
   type StoreEvent,
   type StoreNode,
   type StorePath,
+  toClientKeyPath,
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { assert, type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
@@ -384,7 +384,7 @@ function createCollector(top: Key, nowMs: number) {
 
 /** Converts a store event for a watcher of `prefix`. Undefined if the event does not concern it. */
 function eventOf({ action, path, node, previous, index, timeMs }: StoreEvent, prefix: Key): KvEvent | undefined {
-  const key = decodeUtf8ByteString(clientPath(path))
+  const key = decodeUtf8ByteString(toClientKeyPath(path))
   const revision = toRevision(index)
   if (node === undefined) {
     const expired = action === 'expire'

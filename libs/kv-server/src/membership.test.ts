@@ -2,13 +2,13 @@ import { createStore } from '@cluster/kv-store/v2'
 import { describe, expect, it } from 'vitest'
 import {
   addMemberCommand,
-  clusterIdOf,
   clusterVersionCommand,
-  clusterVersionOf,
+  deriveClusterId,
+  deriveMemberId,
   isRemovedMember,
-  memberIdOf,
   parseMemberId,
   publishMemberCommand,
+  readClusterVersion,
   readMember,
   readMembers,
   renderMember,
@@ -42,12 +42,12 @@ describe('ids', () => {
       '2f0532d7d7614065',
     ],
   ])('of %j with the token %s', (members, clusterToken, ids, clusterId) => {
-    const made = members.map((urls) => memberIdOf(urls, { clusterToken }))
-    expect([made, clusterIdOf(made)]).toEqual([ids, clusterId])
+    const made = members.map((urls) => deriveMemberId(urls, { clusterToken }))
+    expect([made, deriveClusterId(made)]).toEqual([ids, clusterId])
   })
 
   it('of a member that is added later take the time in', () => {
-    const id = memberIdOf(['http://10.9.8.7:2380'], { clusterToken: '', addedSeconds: 1795219715 })
+    const id = deriveMemberId(['http://10.9.8.7:2380'], { clusterToken: '', addedSeconds: 1795219715 })
     expect(id).toBe('6226eb7756e626fd')
   })
 
@@ -79,7 +79,7 @@ describe('members', () => {
     expect(store.index).toBe(3)
     expect(store.valueOf('/0/members/8e9e05c52164694d/raftAttributes')).toBe('{"peerURLs":["http://a:1"]}')
     expect(store.valueOf('/0/members/8e9e05c52164694d/attributes')).toBe('{"name":"n","clientURLs":["http://a:2"]}')
-    expect([store.valueOf('/0/version'), clusterVersionOf(store)]).toEqual(['2.3.0', '2.3.0'])
+    expect([store.valueOf('/0/version'), readClusterVersion(store)]).toEqual(['2.3.0', '2.3.0'])
   })
 
   it('leave out what is empty', () => {
@@ -104,7 +104,7 @@ describe('members', () => {
     const store = createStore()
     const removed = { kind: 'create', path: '/0/removed_members/12', value: '', isDirectory: false } as const
     store.apply({ ...removed, deadlineMs: undefined }, at)
-    expect([readMember(store, '12'), readMembers(store), clusterVersionOf(store)]).toEqual([undefined, [], undefined])
+    expect([readMember(store, '12'), readMembers(store), readClusterVersion(store)]).toEqual([undefined, [], undefined])
     expect([isRemovedMember(store, '12'), isRemovedMember(store, '13')]).toEqual([true, false])
   })
 })

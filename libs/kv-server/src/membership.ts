@@ -29,7 +29,7 @@ const versionPath = '/0/version'
  *
  * @param peerUrls in any order
  */
-export function memberIdOf(
+export function deriveMemberId(
   peerUrls: readonly ByteString[],
   { clusterToken, addedSeconds }: { readonly clusterToken: string; readonly addedSeconds?: number },
 ): string {
@@ -40,7 +40,7 @@ export function memberIdOf(
 }
 
 /** The ID of the cluster with these initial members. */
-export function clusterIdOf(memberIds: readonly string[]): string {
+export function deriveClusterId(memberIds: readonly string[]): string {
   const hash = createHash('sha1')
   for (const id of [...memberIds].sort(compareIds)) hash.update(Buffer.from(id.padStart(16, '0'), 'hex'))
   return shortHex(hash.digest('hex').slice(0, 16))
@@ -103,7 +103,7 @@ const renderTexts = (texts: readonly ByteString[]): ByteString =>
   `[${texts.map((text) => `"${escapeGoJson(text)}"`).join()}]`
 
 /** The cluster's version, undefined before it has been decided. */
-export const clusterVersionOf = (store: Store): ByteString | undefined => store.valueOf(versionPath)
+export const readClusterVersion = (store: Store): ByteString | undefined => store.valueOf(versionPath)
 
 /** All members, sorted numerically by ID. The reads are not counted in the stats. */
 export function readMembers(store: Store): readonly Member[] {

@@ -5,7 +5,7 @@ import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/pre
 import type { MembershipChangeOptions } from '@cluster/replica/parts'
 import { WalError } from '@cluster/wal'
 import type { ListedMember } from './member-states.ts'
-import { isRemovedMember, memberIdOf, readMembers } from './membership.ts'
+import { deriveMemberId, isRemovedMember, readMembers } from './membership.ts'
 import type { Replica } from './replica/replica.ts'
 import { resetClock } from './replica/reset-clock.ts'
 import { openServer, type ServerOptions } from './server.ts'
@@ -20,7 +20,7 @@ export type OpenStoreOptions = Omit<ServerOptions, 'directory' | 'listen'> & {
 }
 
 /** The members of the store's cluster, including this one. */
-export type EmbeddedMembers = {
+export type StoreMembersApi = {
   readonly list: () => Promise<readonly ListedMember[]>
   /**
    * Adds a member, which can then be started. Resolves when the change is applied. @throws KvServerError, ReplicaError
@@ -36,7 +36,7 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   watch(prefix: Key, after?: Revision, signal?: AbortSignal): AsyncIterable<readonly KvEvent[]>
   /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
   readonly url: string | undefined
-  readonly members: EmbeddedMembers
+  readonly members: StoreMembersApi
   /**
    * Corrects a wrong store time by the wall clocks of a majority, and keeps all remaining TTLs. Resolves with the
    * correction in milliseconds. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
@@ -86,7 +86,7 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
   }
 }
 
-const membersOf = (replica: Replica): EmbeddedMembers => ({
+const membersOf = (replica: Replica): StoreMembersApi => ({
   list: async () =>
     readMembers(replica.store).map(({ id, name, peerUrls }) => ({
       id,
@@ -96,7 +96,7 @@ const membersOf = (replica: Replica): EmbeddedMembers => ({
   add: async (urls) => {
     const peerUrls = urls.map(byteStringOf)
     const idAt = (addedSeconds: number): string => {
-      const made = memberIdOf(peerUrls, { clusterToken: '', addedSeconds })
+      const made = deriveMemberId(peerUrls, { clusterToken: '', addedSeconds })
       // The ID collides if a member is added, removed and added again within one second.
       return isRemovedMember(replica.store, made) ? idAt(addedSeconds + 1) : made
     }

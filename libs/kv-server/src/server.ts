@@ -52,7 +52,7 @@ import { createPasswordChecker, type PasswordHasher } from './auth/passwords.ts'
 import { createThreadHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
 import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
-import { createBufferLatin1 } from './buffer-latin1.ts'
+import { createBufferLatin1Codec } from './buffer-latin1.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
 import { createClientApiHandler } from './http/handler.ts'
@@ -182,8 +182,8 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       directory: options.directory,
       snapshotLimits: applySnapshotLimitDefaults(limits),
       entryBytesMax,
-      codec: createBufferLatin1(),
-      storeOptions: { codec: createBufferLatin1(), hashSeed: randomInt(2 ** 32) },
+      codec: createBufferLatin1Codec(),
+      storeOptions: { codec: createBufferLatin1Codec(), hashSeed: randomInt(2 ** 32) },
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
       forceMarker: createForceNewClusterMarker(options.directory),

@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer'
 import { PerformanceObserver, performance } from 'node:perf_hooks'
-import { createRestore, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
+import { createSnapshotRestorer, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
 
 const keys = Number(process.argv[2] ?? 1_000_000)
 const nativeLatin1 = {
@@ -123,7 +123,7 @@ let snapshotBytes = 0
 for (const part of parts) snapshotBytes += part.length
 console.log(`${parts.length} parts, ${snapshotBytes} bytes, complete: ${snapshot.next() === undefined}`)
 
-const restore = createRestore(options)
+const restore = createSnapshotRestorer(options)
 await measure('restore, a part', parts.length, (i) => restore.add(parts[i]))
 console.log(`restored: ${restore.finish().nodeCount === store.nodeCount}`)
 

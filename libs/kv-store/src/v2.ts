@@ -5,13 +5,13 @@
  * @packageDocumentation
  */
 
-export { clientPath } from './v2/client-path.ts'
+export { toClientKeyPath } from './v2/client-path.ts'
 export type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './v2/command.ts'
 export { decodeCommand, encodeCommand, encodedSizeMax } from './v2/command-codec.ts'
 export { type TtlOverflowRule, ttlToDeadlineMs } from './v2/deadline.ts'
 export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } from './v2/event.ts'
 export { storeLimits } from './v2/limits.ts'
-export { createRestore, type Restore } from './v2/restore.ts'
+export { createSnapshotRestorer, type SnapshotRestorer } from './v2/restore.ts'
 export { writtenFormatVersion as snapshotVersion } from './v2/snapshot-format.ts'
 export { createStore, createStoreFromNodes, type ImportedNode, type StoreOptions } from './v2/store.ts'
 export type {

@@ -1,7 +1,7 @@
 import { seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import {
-  createRestore,
+  createSnapshotRestorer,
   createStore,
   type ListedNode,
   type ListedValueChunk,
@@ -56,7 +56,7 @@ describe('many keys and large values', () => {
         for (const key of [...expected.keys()]) if (key.startsWith('/1/d7/')) expected.delete(key)
       }
     }
-    const restore = createRestore()
+    const restore = createSnapshotRestorer()
     const parts = store.snapshot()
     for (let part = parts.next(); part !== undefined; part = parts.next()) {
       expect(part.length).toBeLessThanOrEqual(262_144)

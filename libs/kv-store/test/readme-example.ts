@@ -1,4 +1,4 @@
-import { createRestore, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
+import { createSnapshotRestorer, createStore, decodeCommand, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
 
 const store = createStore()
 const nowMs = Date.UTC(2030, 0, 1)
@@ -19,7 +19,7 @@ if (outcome.kind === 'changed') console.log('changed at index', outcome.event.in
 // A snapshot is made a part at a time, while the store goes on.
 const snapshot = store.snapshot()
 store.apply({ kind: 'sync', timeMs: nowMs + 30_000 }, { index: 2, timeMs: nowMs + 30_000 })
-const restore = createRestore()
+const restore = createSnapshotRestorer()
 for (let part = snapshot.next(); part !== undefined; part = snapshot.next()) restore.add(part)
 const copy = restore.finish()
 console.log('now:', store.valueOf(path) ?? 'gone', '- in the snapshot:', copy.valueOf(path))

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { createRestore, createStore, type Store } from '../src/v2.ts'
+import { createSnapshotRestorer, createStore, type Store } from '../src/v2.ts'
 
 const set = (store: Store, path: string, value: string, deadlineMs?: number) =>
   store.apply({ kind: 'set', path, value, isDirectory: false, deadlineMs, isRefresh: false }, { index: 0, timeMs: 0 })
@@ -13,7 +13,7 @@ function snapshotOf(store: Store): readonly Uint8Array[] {
 }
 
 function restore(parts: readonly Uint8Array[]): Store {
-  const target = createRestore()
+  const target = createSnapshotRestorer()
   for (const part of parts) target.add(part)
   return target.finish()
 }
@@ -70,14 +70,14 @@ describe('a snapshot', () => {
   it('of the unreleased format 1 is refused', () => {
     const older = Uint8Array.from(snapshotOf(filled())[0] ?? [])
     older[0] = 1
-    expect(codeOf(() => createRestore().add(older))).toBe('kv-store/invalid-snapshot')
+    expect(codeOf(() => createSnapshotRestorer().add(older))).toBe('kv-store/invalid-snapshot')
   })
 
   it('of a newer format is named as such', () => {
     const [first] = snapshotOf(filled())
     const newer = Uint8Array.from(first ?? [])
     newer[0] = 3
-    expect(codeOf(() => createRestore().add(newer))).toBe('kv-store/unknown-version')
+    expect(codeOf(() => createSnapshotRestorer().add(newer))).toBe('kv-store/unknown-version')
   })
 
   it('that lacks a part, has one twice, or has something behind its end is refused', () => {

@@ -5,6 +5,6 @@
  */
 export { LinuxNetError, type LinuxNetErrorCode } from './errors.ts'
 export { type FindInterfaceOptions, findExternalInterface } from './find-external-interface.ts'
-export { type KernelOptions, openKernel } from './open-kernel.ts'
+export { type IprouteAdapterOptions, openIprouteAdapter } from './open-kernel.ts'
 export type { ProgramExecOptions } from './run-program.ts'
 export { openUdpTunnel } from './udp-tunnel/open-udp-tunnel.ts'

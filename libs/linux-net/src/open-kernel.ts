@@ -16,8 +16,8 @@ import type { Ownership } from './state/ownership.ts'
 import { KernelChangeCoalescer } from './state/pending-change.ts'
 import { samplePacketDrops } from './watch-drops.ts'
 
-/** The options of `openKernel`. */
-export type KernelOptions = ProgramExecOptions & {
+/** The options of `openIprouteAdapter`. */
+export type IprouteAdapterOptions = ProgramExecOptions & {
   /** Where filter rules go; absent: iptables where the host uses it, else nft, else iptables. */
   readonly filterMode?: FirewallBackend
 }
@@ -30,7 +30,7 @@ const linesMax = 50_000
  * `ip -batch` starts at once; `bridge -batch` and `ip monitor` start with the first call of `changes`.
  * @throws LinuxNetError `linux-net/program-missing`
  */
-export async function openKernel(options: KernelOptions): Promise<Kernel> {
+export async function openIprouteAdapter(options: IprouteAdapterOptions): Promise<Kernel> {
   const batches = new IpBatchRunner(options)
   try {
     await batches.start()
@@ -57,7 +57,7 @@ class SystemKernel implements Kernel {
   #monitor: AsyncDisposable | undefined
   #monitorError: { readonly error: unknown } | undefined
 
-  constructor(options: KernelOptions, batches: IpBatchRunner) {
+  constructor(options: IprouteAdapterOptions, batches: IpBatchRunner) {
     this.#host = options
     this.#batches = batches
 

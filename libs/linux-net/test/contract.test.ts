@@ -1,6 +1,6 @@
 /** What whoever is written against the port may rely on: the kernel in memory and the real one keep to it alike. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openKernel } from '../src/index.ts'
+import { openIprouteAdapter } from '../src/index.ts'
 import { iprouteProgramFor, renderIpBatchLine } from '../src/state/command.ts'
 import {
   createModelKernel,
@@ -66,7 +66,7 @@ async function openModel(): Promise<Subject> {
 
 async function openReal(): Promise<Subject> {
   const machine: NetworkMachine = openNetworkMachine()
-  const kernel = await openKernel({ prefix: machine.prefix, clock: testClock, filterMode: 'nft' })
+  const kernel = await openIprouteAdapter({ prefix: machine.prefix, clock: testClock, filterMode: 'nft' })
   return {
     kernel,
     disturb: (command) => void machine.run(`${iprouteProgramFor(command)} ${renderIpBatchLine(command)}`),

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import type { Clock } from '@cluster/prelude'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { findExternalInterface, openKernel } from '../src/index.ts'
+import { findExternalInterface, openIprouteAdapter } from '../src/index.ts'
 import type { FirewallBackend } from '../src/state/filter.ts'
 import {
   diff,
@@ -62,7 +62,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
 
   beforeEach(async () => {
     machine = openNetworkMachine()
-    kernel = await openKernel({ prefix: machine.prefix, clock: testClock })
+    kernel = await openIprouteAdapter({ prefix: machine.prefix, clock: testClock })
   })
   afterEach(async () => {
     await kernel[Symbol.asyncDispose]()
@@ -267,7 +267,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
           ? Promise.resolve(void execFileSync('ip', [...machine.prefix.slice(1), process.execPath, '-e', send]))
           : testClock.sleep(ms, signal),
     }
-    await using watching = await openKernel({ prefix: machine.prefix, clock })
+    await using watching = await openIprouteAdapter({ prefix: machine.prefix, clock })
     expect(await watching.watchDrops()).toEqual({ wrongChecksum: 1, reversePath: 0 })
   })
 
@@ -280,7 +280,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
       '--inh-caps=-all',
       '--bounding-set=-all',
     ]
-    await using weak = await openKernel({ prefix, clock: testClock })
+    await using weak = await openIprouteAdapter({ prefix, clock: testClock })
     const failures = await weak.apply([
       neighbour('replace-neighbour', 'eth0', '10.78.0.9'),
       neighbour('replace-neighbour', 'eth0', '10.78.0.8'),
@@ -292,7 +292,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
   })
 
   it('reports a missing program', async () => {
-    await expect(openKernel({ prefix: ['/nowhere/ip'], clock: testClock })).rejects.toMatchObject({
+    await expect(openIprouteAdapter({ prefix: ['/nowhere/ip'], clock: testClock })).rejects.toMatchObject({
       code: 'linux-net/program-missing',
     })
   })
@@ -302,7 +302,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     const missing = !hasProgram(program)
     const overlay = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
     const rules = (): string => machine.run(filterMode === 'nft' ? 'nft list ruleset' : 'iptables-save')
-    const open = (): Promise<Kernel> => openKernel({ prefix: machine.prefix, clock: testClock, filterMode })
+    const open = (): Promise<Kernel> => openIprouteAdapter({ prefix: machine.prefix, clock: testClock, filterMode })
 
     it.skipIf(missing)(`they are set once, come back, change, and go${missing ? ` (no ${program})` : ''}`, async () => {
       await using filtering = await open()
@@ -361,7 +361,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
   it.skipIf(!hasProgram('iptables'))('loses the rules of the other packet filter when it changes over', async () => {
     const overlay = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
     const open = (filterMode: FirewallBackend): Promise<Kernel> =>
-      openKernel({ prefix: machine.prefix, clock: testClock, filterMode })
+      openIprouteAdapter({ prefix: machine.prefix, clock: testClock, filterMode })
     await using before = await open('nft')
     await before.filter.sync(overlay)
     await using after = await open('iptables')

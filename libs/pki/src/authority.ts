@@ -191,7 +191,7 @@ const caExtensions = (pathLength: number, nameConstraints: NameConstraints | und
  * The authority key identifier for what this CA signs. The CA's own subject key identifier is preferred, because other
  * tools may compute it differently.
  */
-export const authorityKeyIdOf = ({ certificate, key }: Authority): string =>
+export const authorityKeyIdentifier = ({ certificate, key }: Authority): string =>
   certificate.extensions.subjectKeyId ?? computeKeyIdentifier(key)
 
 type Body = Omit<CertificateTemplate, 'subjectKeyId'>
@@ -209,7 +209,7 @@ function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, no
     })
   const notBefore = new Date(Math.max(now.getTime() - backdateMs, issuer.notBefore.getTime()))
   const notAfter = new Date(Math.min(now.getTime() + lifetimeMs, issuer.notAfter.getTime()))
-  const authorityKeyId = authorityKeyIdOf(authority)
+  const authorityKeyId = authorityKeyIdentifier(authority)
   return sign({ ...body, issuer: issuer.encoded.subject, authorityKeyId, notBefore, notAfter }, key)
 }
 

@@ -13,7 +13,7 @@ import { PkiError } from './errors.ts'
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
 
 /** The kind of a CA file, which selects its permission bits. */
-export type FileModeClass = keyof typeof modes
+export type FilePermissionKind = keyof typeof modes
 
 export class DepotFiles {
   readonly #folder: string
@@ -34,7 +34,7 @@ export class DepotFiles {
   }
 
   /** Writes a new file atomically. @throws `pki/exists` */
-  async create(file: string, text: string, privacy: FileModeClass = 'public'): Promise<void> {
+  async create(file: string, text: string, privacy: FilePermissionKind = 'public'): Promise<void> {
     await this.#makeFolder()
     try {
       await this.#write(file, text, { mode: modes[privacy], exclusive: true })
@@ -59,7 +59,7 @@ export class DepotFiles {
     }
   }
 
-  overwrite(file: string, text: string, privacy: FileModeClass = 'public'): Promise<void> {
+  overwrite(file: string, text: string, privacy: FilePermissionKind = 'public'): Promise<void> {
     return this.#write(file, text, { mode: modes[privacy] })
   }
 
@@ -75,7 +75,7 @@ export class DepotFiles {
   }
 
   /** Reads a file, after checking its permissions. @throws `pki/not-found`, `pki/unsafe-mode` */
-  async read(file: string, privacy: FileModeClass = 'public'): Promise<string> {
+  async read(file: string, privacy: FilePermissionKind = 'public'): Promise<string> {
     const path = this.path(file)
     const handle = await open(path).catch((error: unknown) => {
       if (!isErrno(error, 'ENOENT')) throw error

@@ -1,7 +1,7 @@
 /** Certificate revocation lists, or CRLs (RFC 5280 §5). */
 
 import * as asn1 from './asn1.ts'
-import { type Authority, authorityKeyIdOf } from './authority.ts'
+import { type Authority, authorityKeyIdentifier } from './authority.ts'
 import { type Certificate, renderSerial } from './certificate.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformedError, notAllowedError } from './errors.ts'
@@ -66,7 +66,7 @@ export async function createRevocationList(
   }
   const template = {
     issuer: authority.certificate.encoded.subject,
-    authorityKeyId: authorityKeyIdOf(authority),
+    authorityKeyId: authorityKeyIdentifier(authority),
     // A timestamp as the CRL number increases without a counter on disk.
     crlNumber: BigInt(now.getTime()),
     thisUpdate: now,

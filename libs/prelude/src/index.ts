@@ -29,4 +29,4 @@ export { type Err, err, map, type Ok, ok, type Result, valueOr } from './result.
 export { seededRandom } from './seeded-random.ts'
 export { SetMultimap } from './set-multimap.ts'
 export { createTrigger, type Trigger } from './trigger.ts'
-export { escapeControlCharacters, excerpt, formatCodePoint, visibleText } from './visible-text.ts'
+export { escapeControlCharacters, escapeInvisibleChars, excerpt, formatCodePoint } from './visible-text.ts'

@@ -8,16 +8,16 @@ const controls = /(?!\t)[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 export const escapeControlCharacters = (text: string): string => text.replace(controls, shownAsNumber)
 
 /** Replaces all invisible characters except the space with their code points: `10.5.0.0/16<U+00A0>`. */
-export const visibleText = (text: string): string => text.replace(/(?! )[\p{Z}\p{C}]/gu, shownAsNumber)
+export const escapeInvisibleChars = (text: string): string => text.replace(/(?! )[\p{Z}\p{C}]/gu, shownAsNumber)
 
 /** The maximum length of an excerpt. */
 const excerptLengthMax = 100
 
-/** Truncates untrusted text for a message, and escapes it with {@link visibleText}. */
+/** Truncates untrusted text for a message, and escapes it with {@link escapeInvisibleChars}. */
 export const excerpt = (text: string): string =>
   text.length <= excerptLengthMax
-    ? visibleText(text)
-    : `${visibleText(text.slice(0, excerptLengthMax))}… (${text.length} characters)`
+    ? escapeInvisibleChars(text)
+    : `${escapeInvisibleChars(text.slice(0, excerptLengthMax))}… (${text.length} characters)`
 
 /** Formats the code point of a character: `U+00A0`. */
 export const formatCodePoint = (character: string): string =>

@@ -18,7 +18,7 @@ import {
   addWarning,
   assignmentsSinceReset,
   hasKey,
-  isTrue,
+  isKeyTrue,
   lastCommandArgsOfKey,
   lastValue,
   type Quadlet,
@@ -65,7 +65,7 @@ const table: readonly FlagMapping[] = [
   {
     keys: ['VolatileTmp'],
     words: (unit) =>
-      isTrue(unit, 'VolatileTmp') && !isTrue(unit, 'ReadOnly') ? ['--tmpfs', '/tmp:rw,size=512M,mode=1777'] : [],
+      isKeyTrue(unit, 'VolatileTmp') && !isKeyTrue(unit, 'ReadOnly') ? ['--tmpfs', '/tmp:rw,size=512M,mode=1777'] : [],
   },
   { keys: ['User', 'Group'], words: user },
   userNamespaceMapping,
@@ -179,7 +179,7 @@ function notify(unit: Quadlet): readonly string[] {
     addSetting(unit, 'Service', 'ExecStartPost', `/bin/sh -c '${wait}' sh ${check}`)
     return ['--sdnotify=conmon', '-d']
   }
-  const by = lastValue(unit, 'Notify') === 'healthy' ? 'healthy' : isTrue(unit, 'Notify') ? 'container' : 'conmon'
+  const by = lastValue(unit, 'Notify') === 'healthy' ? 'healthy' : isKeyTrue(unit, 'Notify') ? 'container' : 'conmon'
   return [`--sdnotify=${by}`, '-d']
 }
 
@@ -229,4 +229,5 @@ function pod(unit: Quadlet): readonly string[] {
 }
 
 /** Whether the container is started together with its pod: `StartWithPod=`, true by default. */
-export const startsWithPod = (unit: Quadlet): boolean => !hasKey(unit, 'StartWithPod') || isTrue(unit, 'StartWithPod')
+export const startsWithPod = (unit: Quadlet): boolean =>
+  !hasKey(unit, 'StartWithPod') || isKeyTrue(unit, 'StartWithPod')

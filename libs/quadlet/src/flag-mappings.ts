@@ -4,7 +4,7 @@ import {
   assignmentsSinceReset,
   commandArgsOfKey,
   hasKey,
-  isTrue,
+  isKeyTrue,
   keyValuePairs,
   lastValue,
   type Quadlet,
@@ -44,8 +44,8 @@ export const mapKeyToFlag = (
 ): FlagMapping => ({
   keys: [key],
   words: (unit) => {
-    if (kind === 'yes') return hasKey(unit, key) ? [isTrue(unit, key) ? flag : `${flag}=false`] : []
-    if (kind === 'if-yes') return isTrue(unit, key) ? flag.split(' ') : []
+    if (kind === 'yes') return hasKey(unit, key) ? [isKeyTrue(unit, key) ? flag : `${flag}=false`] : []
+    if (kind === 'if-yes') return isKeyTrue(unit, key) ? flag.split(' ') : []
     return readers[kind](unit, key).flatMap((value) => option(flag, convert(unit, value)))
   },
 })

@@ -20,6 +20,6 @@ export {
   isQuadletFile,
   type QuadletFile,
   type QuadletService,
-  type Translation,
+  type TranslationResult,
   translateQuadlet,
 } from './translate.ts'

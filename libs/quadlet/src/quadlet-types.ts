@@ -17,7 +17,7 @@ import {
   addSetting,
   addWarning,
   hasKey,
-  isTrue,
+  isKeyTrue,
   lastValue,
   type Quadlet,
   type QuadletType,
@@ -135,7 +135,7 @@ function volumeOptions(unit: Quadlet): readonly string[] {
     hasKey(unit, key) ? [`${option}=${idNumber(unit, key)}`] : []
   const mountOptions = [...owner('User', 'uid'), ...owner('Group', 'gid'), ...(options === '' ? [] : [options])]
   return [
-    ...(hasKey(unit, 'Copy') ? [isTrue(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
+    ...(hasKey(unit, 'Copy') ? [isKeyTrue(unit, 'Copy') ? 'copy' : 'nocopy'] : []),
     ...(device === '' ? [] : [`device=${device}`]),
     ...(type === '' ? [] : [`type=${type}`]),
     ...(mountOptions.length === 0 ? [] : [`o=${mountOptions.join(',')}`]),
@@ -168,7 +168,7 @@ const network = defineQuadletType({
   resource: (unit) => podmanResourceName(unit, 'NetworkName'),
   write: (unit) => {
     const name = podmanResourceName(unit, 'NetworkName')
-    if (isTrue(unit, 'NetworkDeleteOnStop'))
+    if (isKeyTrue(unit, 'NetworkDeleteOnStop'))
       addSetting(unit, 'Service', 'ExecStopPost', renderPodmanCommand(unit, ['network', 'rm', name]))
     create(unit, 'network', networkTable, name)
   },

@@ -5,7 +5,7 @@
 import { valueOr } from '@cluster/prelude'
 import { splitWords } from '@cluster/unit-file'
 import type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
-import { ensureSection, findSection, type Line, type Section } from './sections.ts'
+import { ensureSection, findSection, type QuadletLine, type Section } from './sections.ts'
 
 export type TranslateOptions = {
   /** The path of podman on the machines. Default `/usr/bin/podman`. */
@@ -42,7 +42,7 @@ export type Quadlet = {
   /** Keyed by position and message, to remove duplicates: a value may be read once for each command of the service. */
   readonly problems: Map<string, QuadletProblem>
   /** The Quadlet files that this one references, each with the referring key or line. They must share a machine. */
-  readonly needs: Map<Quadlet, string | Line>
+  readonly needs: Map<Quadlet, string | QuadletLine>
   /** All Quadlet files that are translated together, by file name. */
   readonly all: ReadonlyMap<string, Quadlet>
   readonly options: TranslateOptions
@@ -50,13 +50,13 @@ export type Quadlet = {
 
 // Reading the file's values
 
-const assignments = (section: Section | undefined, key: string): readonly Line[] =>
+const assignments = (section: Section | undefined, key: string): readonly QuadletLine[] =>
   section?.lines.filter((line) => line.key === key) ?? []
 
 export const hasKey = (unit: Quadlet, key: string): boolean => assignments(unit.own, key).length > 0
 
 /** The assignments since the last empty one. */
-export function assignmentsSinceReset(section: Section | undefined, key: string): readonly Line[] {
+export function assignmentsSinceReset(section: Section | undefined, key: string): readonly QuadletLine[] {
   const found = assignments(section, key)
   return found.slice(found.findLastIndex(({ value }) => value === '') + 1)
 }
@@ -73,7 +73,7 @@ function last(section: Section | undefined, key: string): string {
   return /^"(.*)"$/s.exec(value)?.[1] ?? value
 }
 
-export const splitAssignmentWords = ({ value }: Line): readonly string[] =>
+export const splitAssignmentWords = ({ value }: QuadletLine): readonly string[] =>
   valueOr(splitWords(value, { quotes: 'undone', escapes: 'kept', openQuote: 'allow' }), [])
 
 export const wordsOfKey = (unit: Quadlet, key: string): readonly string[] =>
@@ -88,7 +88,7 @@ export const lastCommandArgsOfKey = (unit: Quadlet, key: string): readonly strin
     .slice(-1)
     .flatMap((line) => argsOf(unit, line))
 
-function argsOf(unit: Quadlet, line: Line): readonly string[] {
+function argsOf(unit: Quadlet, line: QuadletLine): readonly string[] {
   const split = splitWords(line.value, { quotes: 'undone', escapes: 'c', openQuote: 'allow' })
   if (split.ok) return split.value
   const message = `podman drops ${line.key}= as a whole: it has an unknown escape`
@@ -102,14 +102,14 @@ export function keyValuePairs(unit: Quadlet, key: string): readonly string[] {
   return [...byName].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, pair]) => pair)
 }
 
-export const isTrue = (unit: Quadlet, key: string): boolean => /^(?:1|yes|true|on)$/i.test(lastValue(unit, key))
+export const isKeyTrue = (unit: Quadlet, key: string): boolean => /^(?:1|yes|true|on)$/i.test(lastValue(unit, key))
 
 // Reporting problems
 
 export const addError = (
   unit: Quadlet,
   kind: QuadletErrorKind,
-  at: string | Line,
+  at: string | QuadletLine,
   message: string,
   remedy: string,
 ): void => addProblem(unit, { severity: 'error', kind, ...placeOf(unit, at), message, remedy })
@@ -117,7 +117,7 @@ export const addError = (
 export const addWarning = (
   unit: Quadlet,
   kind: QuadletWarning,
-  at: string | Line,
+  at: string | QuadletLine,
   message: string,
   remedy: string,
 ): void => addProblem(unit, { severity: 'warning', kind, ...placeOf(unit, at), message, remedy })
@@ -126,7 +126,7 @@ export const addProblem = ({ problems }: Quadlet, problem: QuadletProblem): void
   problems.set(`${problem.path}:${problem.line}: ${problem.message}`, problem)
 }
 
-function placeOf(unit: Quadlet, at: string | Line): { readonly path: string; readonly line: number } {
+function placeOf(unit: Quadlet, at: string | QuadletLine): { readonly path: string; readonly line: number } {
   const found =
     typeof at === 'string' ? [...unit.sections, unit.own].flatMap((section) => assignments(section, at)).at(-1) : at
   return { path: found?.path ?? unit.path, line: found?.line ?? 1 }

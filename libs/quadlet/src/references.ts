@@ -11,12 +11,12 @@ import {
   type Quadlet,
   quoteWord,
 } from './quadlet.ts'
-import type { Line } from './sections.ts'
+import type { QuadletLine } from './sections.ts'
 
 /** Resolves a reference to another Quadlet file and adds a dependency on its service. */
 export function resolveReference(
   unit: Quadlet,
-  at: string | Line,
+  at: string | QuadletLine,
   name: string,
   dependency = 'Requires',
 ): Quadlet | undefined {
@@ -47,7 +47,7 @@ export const quadletFileDirectory = (path: string): string =>
   (path.startsWith('/') ? path : `/etc/containers/systemd/${path}`).replace(/\/[^/]*$/, '') || '/'
 
 /** The source of a volume or mount. */
-function storageSource(unit: Quadlet, at: string | Line, written: string, types: RegExp): string {
+function storageSource(unit: Quadlet, at: string | QuadletLine, written: string, types: RegExp): string {
   const source = written.startsWith('.') ? absolutePath(unit, written) : written
   if (source.startsWith('/')) addSetting(unit, 'Unit', 'RequiresMountsFor', quoteWord(source))
   if (source.startsWith('/') || !types.test(source)) return source
@@ -90,7 +90,7 @@ export const networkMapping: FlagMapping = {
   words: (unit) => assignmentsSinceReset(unit.own, 'Network').flatMap((line) => network(unit, line)),
 }
 
-function network(unit: Quadlet, line: Line): readonly string[] {
+function network(unit: Quadlet, line: QuadletLine): readonly string[] {
   const [name = ''] = line.value.split(':', 1)
   const found = /\.(?:network|container)$/.test(name) ? resolveReference(unit, line, name) : undefined
   if (found === undefined) return ['--network', line.value]

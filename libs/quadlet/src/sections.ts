@@ -5,7 +5,7 @@
 import { fileError, type QuadletProblem } from './problem.ts'
 
 /** An assignment. A comment or empty line has no key, and its text is in `value`. */
-export type Line = {
+export type QuadletLine = {
   readonly key?: string | undefined
   readonly value: string
   readonly path: string
@@ -15,8 +15,8 @@ export type Line = {
 export type Section = {
   name: string
   /** Comments ahead of the header. */
-  above: Line[]
-  lines: Line[]
+  above: QuadletLine[]
+  lines: QuadletLine[]
 }
 
 const isComment = (line: string): boolean => /^(?:$|[#;])/.test(line)
@@ -27,7 +27,7 @@ export function readSections(path: string, text: string, sections: Section[]): r
   const lines = text.split('\n').map((line) => line.trim())
   if (lines.at(-1) === '') lines.pop()
   let section: Section | undefined
-  let comments: Line[] = []
+  let comments: QuadletLine[] = []
   for (let index = 0; index < lines.length; index += 1) {
     const line = index + 1
     const parts = [lines[index] ?? '']

@@ -39,7 +39,7 @@ export type QuadletService = {
   readonly needs: readonly string[]
 }
 
-export type Translation = {
+export type TranslationResult = {
   readonly services: readonly QuadletService[]
   /** Errors and warnings. A file with an error has no service. */
   readonly problems: readonly QuadletProblem[]
@@ -60,7 +60,7 @@ const unitTypeOf = (path: string): QuadletType | undefined => {
  *
  * podman's host-specific additions are left out: `SourcePath=` and the dependency on `network-online.target`.
  */
-export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): Translation {
+export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): TranslationResult {
   const units = new Map<string, Quadlet>()
   const problems: QuadletProblem[] = []
   const confs = files.filter(({ path }) => path.endsWith('.conf'))

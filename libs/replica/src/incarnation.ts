@@ -15,13 +15,13 @@ export const formatClusterIncarnation = (origin: number, timeMs: number): string
   `${Math.floor(timeMs)}-${origin.toString(16)}`
 
 /** The cluster's original unique ID, without the suffix that `--force-new-cluster` adds. */
-export const stripIncarnationForkSuffix = (incarnation: string): string => incarnation.replace(/\+.*/, '')
+export const originalIncarnationId = (incarnation: string): string => incarnation.replace(/\+.*/, '')
 
 /**
  * The cluster's unique ID after `--force-new-cluster`: the original ID, a plus, and this process's random ID in hex.
  */
 export const forkIncarnation = (incarnation: string | undefined, origin: number): string =>
-  `${stripIncarnationForkSuffix(incarnation ?? formatClusterIncarnation(0, 0))}+${origin.toString(16)}`
+  `${originalIncarnationId(incarnation ?? formatClusterIncarnation(0, 0))}+${origin.toString(16)}`
 
 export const isOlderIncarnation = (incarnation: string, other: string): boolean =>
   Number.parseInt(incarnation, 10) < Number.parseInt(other, 10)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { majorityClock } from './majority-clock.ts'
+import { findMajorityTime } from './majority-clock.ts'
 
 const year = 31_536_000_000
 
@@ -16,7 +16,7 @@ it.each([
   ['three of five, two ahead', [year, year, 0], 5, 0, false],
   ['two of four ahead', [year, year, 0, 1], 4, 1, true],
 ])('the majority clock of %s', (_, readingsMs, voterCount, readingMs, isConclusive) =>
-  expect(majorityClock(readingsMs, voterCount)).toEqual({ readingMs, isConclusive }),
+  expect(findMajorityTime(readingsMs, voterCount)).toEqual({ readingMs, isConclusive }),
 )
 
-it('a minority of the clocks gives no time', () => expect(majorityClock([0, 0], 5)).toBeUndefined())
+it('a minority of the clocks gives no time', () => expect(findMajorityTime([0, 0], 5)).toBeUndefined())

@@ -1,6 +1,6 @@
 /** Combines the wall clocks of the voters, so that a minority of wrong clocks cannot move the cluster time. */
 
-export type MajorityClock = {
+export type MajorityClockReading = {
   /** The latest reading that a majority of the clocks has reached. With all readings of an odd number, the median. */
   readonly readingMs: number
   /** False if a missing reading could still change the result by more than a second. */
@@ -16,7 +16,7 @@ const toleranceMs = 1000
  * @param readingsMs at most one per voter, all relative to the same point in time
  * @returns undefined without the readings of a majority
  */
-export function majorityClock(readingsMs: readonly number[], voterCount: number): MajorityClock | undefined {
+export function findMajorityTime(readingsMs: readonly number[], voterCount: number): MajorityClockReading | undefined {
   const quorum = Math.floor(voterCount / 2) + 1
   const ascending = readingsMs.toSorted((left, right) => left - right)
   const [readingMs, highestMs] = [ascending.at(-quorum), ascending[quorum - 1]]

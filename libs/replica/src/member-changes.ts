@@ -35,7 +35,7 @@ export type ForceNewClusterChange = {
 export type LoggedMembershipChange = MembershipChange | ForceNewClusterChange
 
 /** A membership change and its request ID (ticket), by which the requester recognizes it in the log. */
-export type TicketedChange = {
+export type MemberChangeRequest = {
   readonly ticket: string
   readonly change: LoggedMembershipChange
   /** The requester's applied index when it checked the conditions of membership-rules.ts. */
@@ -52,13 +52,13 @@ const effectOf = (change: LoggedMembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
 /** Converts a request into Raft's form. The request travels as its context. */
-export const toConfigurationChange = (ticketed: TicketedChange): ConfigurationChange => ({
+export const toConfigurationChange = (ticketed: MemberChangeRequest): ConfigurationChange => ({
   changes: [{ kind: effectOf(ticketed.change), member: ticketed.change.id }],
   context: JSON.stringify(ticketed),
 })
 
 /** The request behind a change. Undefined if the leader made the change itself, as when it promotes a learner. */
-export const decodeChangeRequest = ({ context }: ConfigurationChange): TicketedChange | undefined =>
+export const decodeChangeRequest = ({ context }: ConfigurationChange): MemberChangeRequest | undefined =>
   context === undefined ? undefined : JSON.parse(context)
 
 /** The request in the data of a configuration entry, if there is one. */

@@ -32,7 +32,7 @@ export type ChangeRefusalReason =
   | 'too-few-answer'
 
 /** `replica/quorum-at-risk` or `replica/invalid-member`, with the reason as a value. Nothing was changed. */
-export class ChangeRefused extends ReplicaError {
+export class MemberChangeError extends ReplicaError {
   readonly reason: ChangeRefusalReason
 
   constructor(reason: ChangeRefusalReason, { kind, id }: MembershipChange, why: string, hint: string) {
@@ -49,53 +49,58 @@ export function checkMembershipChange(
   change: MembershipChange,
   state: MembershipState,
   { isStandalone, isStrict, isForced }: MembershipPolicy & MembershipChangeOptions = {},
-): ChangeRefused | undefined {
+): MemberChangeError | undefined {
   const invalid = checkId(change, state) ?? checkPeerUrls(change, state)
   if (invalid !== undefined || change.kind === 'update') return invalid
   if (change.kind === 'add' && isStandalone)
-    return new ChangeRefused('standalone', change, 'this member has no peer port', 'start it with one')
+    return new MemberChangeError('standalone', change, 'this member has no peer port', 'start it with one')
   if (change.kind === 'remove' && state.voters.every((voter) => voter === change.id))
-    return new ChangeRefused('last-voter', change, 'no other member has the data', 'add and start another one first')
+    return new MemberChangeError(
+      'last-voter',
+      change,
+      'no other member has the data',
+      'add and start another one first',
+    )
   if (isForced) return undefined
   return (isStrict ? checkStarted(change, state) : undefined) ?? checkAnswering(change, state)
 }
 
-function checkId(change: MembershipChange, { members, removed }: MembershipState): ChangeRefused | undefined {
+function checkId(change: MembershipChange, { members, removed }: MembershipState): MemberChangeError | undefined {
   if (removed.includes(change.id))
-    return new ChangeRefused('id-removed', change, 'it was removed', 'a member that joins again needs a new ID')
+    return new MemberChangeError('id-removed', change, 'it was removed', 'a member that joins again needs a new ID')
   const ids = members.map(({ id }) => id)
   if (ids.includes(change.id) !== (change.kind === 'add')) return undefined
   return change.kind === 'add'
-    ? new ChangeRefused('id-exists', change, 'it is a member already', 'give each member its own ID')
-    : new ChangeRefused('id-unknown', change, 'there is none', `name one of ${ids.join(', ')}`)
+    ? new MemberChangeError('id-exists', change, 'it is a member already', 'give each member its own ID')
+    : new MemberChangeError('id-unknown', change, 'there is none', `name one of ${ids.join(', ')}`)
 }
 
-function checkPeerUrls(change: MembershipChange, { members }: MembershipState): ChangeRefused | undefined {
+function checkPeerUrls(change: MembershipChange, { members }: MembershipState): MemberChangeError | undefined {
   if (change.kind === 'remove') return undefined
   const owner = members.find(
     ({ id, peerUrls }) => id !== change.id && peerUrls.some((url) => change.peerUrls.includes(url)),
   )
   if (owner === undefined) return undefined
   const hint = `use another URL, or remove member ${owner.id} first`
-  return new ChangeRefused('url-exists', change, `member ${owner.id} has the same peer URL`, hint)
+  return new MemberChangeError('url-exists', change, `member ${owner.id} has the same peer URL`, hint)
 }
 
 /** As in etcd, a single member may always add a second one (docs/rules/etcd-v2.md §5.2). */
-function checkStarted(change: MembershipChange, { members }: MembershipState): ChangeRefused | undefined {
+function checkStarted(change: MembershipChange, { members }: MembershipState): MemberChangeError | undefined {
   const others = members.filter(({ id }) => id !== change.id)
   const isAddition = change.kind === 'add'
   const startedCount = others.filter(({ name = '' }) => name !== '').length
   if ((isAddition && others.length === 1) || 2 * startedCount > others.length + Number(isAddition)) return undefined
   const hint = 'first start or remove the members that were added before'
-  return new ChangeRefused('too-few-started', change, 'the members that have started would be no majority', hint)
+  return new MemberChangeError('too-few-started', change, 'the members that have started would be no majority', hint)
 }
 
 /** Checks that the reachable voters keep a quorum. Removing an unreachable member or a learner is always allowed. */
-function checkAnswering(change: MembershipChange, { voters, silent }: MembershipState): ChangeRefused | undefined {
+function checkAnswering(change: MembershipChange, { voters, silent }: MembershipState): MemberChangeError | undefined {
   if (change.kind !== 'remove' || !voters.includes(change.id) || silent.includes(change.id)) return undefined
   const remaining = voters.filter((voter) => voter !== change.id)
   const down = remaining.filter((voter) => silent.includes(voter))
   if (2 * down.length < remaining.length) return undefined
   const why = `it would leave the cluster without a majority: no answer from ${down.join(', ')}`
-  return new ChangeRefused('too-few-answer', change, why, 'first repair or remove the members that do not answer')
+  return new MemberChangeError('too-few-answer', change, why, 'first repair or remove the members that do not answer')
 }

@@ -14,14 +14,14 @@ export { createForceNewClusterMarker } from './force-marker.ts'
 export { encodeInitialMembers, type InitialMember } from './founding.ts'
 export { randomLogIncarnationId } from './incarnation.ts'
 export type { LoggedMembershipChange, MembershipChange, MembershipStore } from './member-changes.ts'
-export { type ChangeRefusalReason, ChangeRefused, checkMembershipChange } from './membership-rules.ts'
+export { type ChangeRefusalReason, checkMembershipChange, MemberChangeError } from './membership-rules.ts'
 export type {
   MembershipChangeOptions,
   ProposalCancellation,
   ProposalFailure,
   ReplicaPort,
   ReplicaStatus,
-  Settled,
+  SettledProposal,
 } from './replica.ts'
 export type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'
 export type { PeerListenerOptions } from './threads/consensus-worker.ts'

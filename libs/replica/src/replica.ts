@@ -4,7 +4,7 @@ import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
 
 /** The result of a proposal. One that timed out, was stopped or was aborted may still be applied, if it had reached a leader. */
-export type Settled<Outcome> =
+export type SettledProposal<Outcome> =
   | { readonly kind: 'applied'; readonly outcome: Outcome; readonly index: number; readonly term: number }
   | { readonly kind: 'failed'; readonly failure: ProposalFailure }
 
@@ -75,7 +75,7 @@ export interface ReplicaPort<Command, Outcome> {
   /** The `clockOffsetMs` that matches the wall clocks of a majority. Undefined if too few voters answer, or agree. */
   majorityClockOffsetMs(): number | undefined
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void
+  propose(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void
   /**
    * Calls back exactly once, when this member has applied every command that was committed before the call. A read of the
    * state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
@@ -84,7 +84,7 @@ export interface ReplicaPort<Command, Outcome> {
   /**
    * Adds or removes a member, or changes its peer URLs. Resolves when that is in force here.
    *
-   * @throws NotCommitted, ChangeRefused
+   * @throws NotCommitted, MemberChangeError
    */
   changeMembers(change: MembershipChange, options?: MembershipChangeOptions): Promise<void>
 }

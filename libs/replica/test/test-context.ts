@@ -1,6 +1,6 @@
 /** Real `Raft` members a, b and c, of which a leads, for tests of single components of the consensus thread. */
 import { firstSnapshot, type MemberId, Raft } from '@cluster/raft'
-import type { ConsensusContext } from '../src/consensus/context.ts'
+import type { ConsensusThreadDeps } from '../src/consensus/context.ts'
 import type { ConsensusToApplyMessage } from '../src/threads/messages.ts'
 import type { PeerMessage } from '../src/transport/peers.ts'
 
@@ -11,7 +11,7 @@ export function createTestCluster() {
     const sent: PeerMessage[] = []
     const notified: ConsensusToApplyMessage[] = []
     const time = { ticks: 0 }
-    const context: ConsensusContext = {
+    const context: ConsensusThreadDeps = {
       raft,
       send: (message) => void sent.push(message),
       notify: (message) => void notified.push(message),

@@ -2,7 +2,7 @@
 
 import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
-import type { LoadChanges } from './indexes/machine-table.ts'
+import type { MachineLoadChanges } from './indexes/machine-table.ts'
 import type { ClusterChange, EngineTask, Unit } from './model.ts'
 import { compareText } from './order.ts'
 
@@ -41,7 +41,7 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   const named = new Map(
     changes.flatMap((change) => unitOf(change) ?? []).map((name) => [name, units.byName(name)?.storedMachine]),
   )
-  const loadsBefore: LoadChanges = new Map()
+  const loadsBefore: MachineLoadChanges = new Map()
   const storedBefore = new Map<UnitEntry, string | undefined>()
 
   machines.trackLoads(loadsBefore)
@@ -121,7 +121,7 @@ function inverseOf({ units, machines, stored }: ClusterModel, change: ClusterCha
 export const unitWithPlannedMachine = ({ unit, storedMachine }: UnitEntry): Unit =>
   unit.machine === storedMachine ? unit : { ...unit, machine: storedMachine }
 
-function changedLoads(notes: LoadChanges, { machines }: ClusterModel): DryRun['loads'] {
+function changedLoads(notes: MachineLoadChanges, { machines }: ClusterModel): DryRun['loads'] {
   const left = new Set<string>()
   for (const [{ machine, isGone }, before] of notes) if (isGone && before !== undefined) left.add(machine.id)
   const changed: DryRun['loads'][number][] = []

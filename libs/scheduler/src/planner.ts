@@ -6,7 +6,7 @@
 import { type DryRun, dryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { compareByName } from './indexes/entries.ts'
-import { prepareUnitsYielding, unitsPerBatch } from './indexes/prepare-units.ts'
+import { buildUnitEntriesYielding, unitsPerBatch } from './indexes/prepare-units.ts'
 import type { ClusterChange, ClusterState, Machine, Unit } from './model.ts'
 import { compareText } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
@@ -67,7 +67,7 @@ export function* createPlannerYielding(
   state: ClusterState,
   policy: Policy = defaultPolicy,
 ): Generator<undefined, Planner, undefined> {
-  const prepared = yield* prepareUnitsYielding(state.units, policy)
+  const prepared = yield* buildUnitEntriesYielding(state.units, policy)
   const isLarge = prepared.entries.length >= unitsPerBatch
   if (isLarge) yield
   const model = createClusterModel(state, policy, prepared)

@@ -1,8 +1,8 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
 import {
-  type Allocation,
   type AllocationPolicy,
+  type AllocationState,
   type AllocationStepResult,
   beginAllocation,
   continueAllocation,
@@ -52,7 +52,7 @@ function play(
   answers: readonly AllocationStepResult[],
   policy: AllocationPolicy = { ...defaultAllocationPolicy, pauseMs: 0 },
 ): readonly string[] {
-  let allocation: Allocation = beginAllocation({ config: small, publicIp, ...applicant }, policy)
+  let allocation: AllocationState = beginAllocation({ config: small, publicIp, ...applicant }, policy)
   const steps = [shown(allocation)]
   for (const answer of answers) {
     allocation = continueAllocation(allocation, answer, lowest)
@@ -61,7 +61,7 @@ function play(
   return steps
 }
 
-function shown({ step }: Allocation): string {
+function shown({ step }: AllocationState): string {
   switch (step.kind) {
     case 'delete':
       return `delete ${step.lease.key}`
@@ -268,7 +268,7 @@ describe('policies', () => {
     ))
   it('of ours pause longer and longer, by chance, up to two seconds', () => {
     const random = seededRandom(2)
-    let allocation: Allocation = beginAllocation({ config: small, publicIp })
+    let allocation: AllocationState = beginAllocation({ config: small, publicIp })
     const pauses: number[] = []
     for (let round = 0; round < 40; round++) {
       for (const answer of [listed(), conflict]) allocation = continueAllocation(allocation, answer, random)
@@ -285,7 +285,7 @@ describe('policies', () => {
 
 describe('the end', () => {
   it('stays the end', () => {
-    let allocation: Allocation = beginAllocation({ config: small, publicIp })
+    let allocation: AllocationState = beginAllocation({ config: small, publicIp })
     for (const answer of [listed(mine('10.5.2.0-24')), done])
       allocation = continueAllocation(allocation, answer, lowest)
     expect(isAllocationFinished(allocation)).toBe(true)

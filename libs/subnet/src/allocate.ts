@@ -97,7 +97,7 @@ export type AllocationStepResult<Listed extends ListedLease = ListedLease> =
   | { readonly kind: 'no-answer'; readonly text: string }
 
 /** The state of an allocation. The caller performs `step`; the other fields are internal. */
-export type Allocation<Listed extends ListedLease = ListedLease> = {
+export type AllocationState<Listed extends ListedLease = ListedLease> = {
   readonly step: AllocationStep<Listed>
   readonly applicant: SubnetRequest
   readonly policy: AllocationPolicy
@@ -115,24 +115,24 @@ export type Allocation<Listed extends ListedLease = ListedLease> = {
 export function beginAllocation<Listed extends ListedLease>(
   applicant: SubnetRequest,
   policy = defaultAllocationPolicy,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   return { step: { kind: 'list' }, applicant, policy, following: [], obsolete: [], attempts: 0, lost: [] }
 }
 
 /** Whether the allocation has ended, with a subnet or with an error. */
-export const isAllocationFinished = ({ step }: Allocation): boolean =>
+export const isAllocationFinished = ({ step }: AllocationState): boolean =>
   step.kind === 'acquired' || step.kind === 'failed'
 
 /** Advances an allocation with the result of its current step. A finished allocation is returned unchanged. */
 export function continueAllocation<Listed extends ListedLease>(
-  allocation: Allocation<Listed>,
+  allocation: AllocationState<Listed>,
   answer: AllocationStepResult<Listed>,
   random: Random,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   const { step, policy, unconfirmed, lost } = allocation
   if (isAllocationFinished(allocation)) return allocation
   return match({ step, answer })
-    .returnType<Allocation<Listed>>()
+    .returnType<AllocationState<Listed>>()
     .with({ answer: { kind: 'no-answer' } }, ({ answer: { text } }) => afterNoAnswer(allocation, text, random))
     .with({ step: { kind: 'list' }, answer: { kind: 'listed' } }, ({ answer: { listing } }) =>
       unconfirmed === undefined
@@ -164,10 +164,10 @@ export function continueAllocation<Listed extends ListedLease>(
 }
 
 function decide<Listed extends ListedLease>(
-  allocation: Allocation<Listed>,
+  allocation: AllocationState<Listed>,
   listing: LeaseListing<Listed>,
   random: Random,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   const plan = planAllocation(allocation.applicant, listing, random, allocation.lost)
   const deletions = plan.deletions.map((deletion) => ({ kind: 'delete', ...deletion }) as const)
   const last = lastStep(plan.outcome)
@@ -177,9 +177,9 @@ function decide<Listed extends ListedLease>(
 
 /** Continues an allocation that has acquired its subnet: deletes this machine's obsolete leases, then finishes. */
 const settled = <Listed extends ListedLease>(
-  allocation: Allocation<Listed>,
+  allocation: AllocationState<Listed>,
   end: AllocationStep<Listed>,
-): Allocation<Listed> => follow({ ...allocation, following: [...allocation.obsolete, end], obsolete: [] })
+): AllocationState<Listed> => follow({ ...allocation, following: [...allocation.obsolete, end], obsolete: [] })
 
 function lastStep<Listed extends ListedLease>(outcome: AllocationPlan<Listed>['outcome']): AllocationStep<Listed> {
   switch (outcome.kind) {
@@ -209,11 +209,11 @@ function acquired(how: Acquired['how'], { key, subnet }: SubnetCandidate, ttlSec
 
 /** Confirms a created lease, unless an older lease of another machine overlaps it. */
 function confirm<Listed extends ListedLease>(
-  { unconfirmed: _, ...allocation }: Allocation<Listed>,
+  { unconfirmed: _, ...allocation }: AllocationState<Listed>,
   created: Acquired,
   listing: LeaseListing<Listed>,
   random: Random,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   const { applicant } = allocation
   const own = listing.leases.find((lease) => lease.key === created.key && isOwnLease(applicant, lease))
   if (own === undefined) return again(allocation, `${created.key} was gone before it was confirmed`, random)
@@ -226,20 +226,20 @@ function confirm<Listed extends ListedLease>(
 }
 
 function afterNoAnswer<Listed extends ListedLease>(
-  { unconfirmed: _, ...allocation }: Allocation<Listed>,
+  { unconfirmed: _, ...allocation }: AllocationState<Listed>,
   text: string,
   random: Random,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   if (allocation.policy.retriesNoAnswer) return again(allocation, text, random)
   return { ...allocation, step: failed('subnet/no-answer', text, 'check that the store runs and can be reached') }
 }
 
 /** Retries the allocation from its first step, listing the leases, after an exponential backoff with full jitter. */
 function again<Listed extends ListedLease>(
-  allocation: Allocation<Listed>,
+  allocation: AllocationState<Listed>,
   reason: string,
   random: Random,
-): Allocation<Listed> {
+): AllocationState<Listed> {
   const { policy } = allocation
   const attempts = allocation.attempts + 1
   const next = { ...allocation, attempts, following: [], obsolete: [] }
@@ -252,7 +252,7 @@ function again<Listed extends ListedLease>(
   return { ...next, step: { kind: 'pause', delayMs: Math.floor(random.next() * longestMs), reason } }
 }
 
-function follow<Listed extends ListedLease>(allocation: Allocation<Listed>): Allocation<Listed> {
+function follow<Listed extends ListedLease>(allocation: AllocationState<Listed>): AllocationState<Listed> {
   const [step, ...following] = allocation.following
   return { ...allocation, step: step ?? { kind: 'list' }, following }
 }

@@ -6,7 +6,7 @@
  */
 
 export {
-  type Allocation,
+  type AllocationState,
   type AllocationStep,
   type AllocationStepResult,
   beginAllocation,

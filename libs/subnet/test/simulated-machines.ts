@@ -5,8 +5,8 @@
  */
 import { type Random, seededRandom } from '@cluster/prelude'
 import {
-  type Allocation,
   type AllocationPolicy,
+  type AllocationState,
   type AllocationStepResult,
   beginAllocation,
   continueAllocation,
@@ -200,7 +200,7 @@ function createMachine({
   }
 
   const advance = (
-    allocation: Allocation<Listed>,
+    allocation: AllocationState<Listed>,
     written: { readonly revision: number; readonly sentMs: number },
   ): void => {
     const { step } = allocation

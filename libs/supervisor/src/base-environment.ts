@@ -3,7 +3,7 @@
  */
 import { userInfo } from 'node:os'
 import { type Environment, mergeEnvironments, parseEnvAssignments } from '@cluster/unit-file'
-import { defaultPath } from './service/spawn-command.ts'
+import { defaultExecSearchPath } from './service/spawn-command.ts'
 import type { SupervisorSettings } from './wire.ts'
 
 /** The base environment, plus the variables that the settings add to every unit. */
@@ -11,7 +11,7 @@ export function readBaseEnvironment({ environment }: SupervisorSettings): Enviro
   const { uid, username, homedir, shell } = userInfo()
   const personal = [`HOME=${homedir}`, `LOGNAME=${username}`, `USER=${username}`, `SHELL=${shell ?? '/bin/sh'}`]
   return mergeEnvironments(
-    parseEnvAssignments([`PATH=${defaultPath}`, ...(uid === 0 ? [] : personal)]),
+    parseEnvAssignments([`PATH=${defaultExecSearchPath}`, ...(uid === 0 ? [] : personal)]),
     new Map(Object.entries(environment)),
   )
 }

@@ -17,7 +17,7 @@ export const readTextOrEmpty = (path: string, encoding: BufferEncoding = 'utf8')
   tryOrUndefined(() => readFileSync(path, encoding)) ?? ''
 
 /** Parses JSON text with a schema; undefined if it is truncated or does not match. */
-export const parseJsonWith = <Output>(schema: v.GenericSchema<unknown, Output>, text: string): Output | undefined =>
+export const tryParseJson = <Output>(schema: v.GenericSchema<unknown, Output>, text: string): Output | undefined =>
   tryOrUndefined(() => v.parse(schema, JSON.parse(text)))
 
 /** Whether the path has this type, and this user may execute or enter it. */

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { type JournalEntry, requireManageableName, SystemdError } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { parseJsonWith } from './best-effort.ts'
+import { tryParseJson } from './best-effort.ts'
 
 /**
  * The size at which a unit's log file is rotated. A unit keeps at least this much of its log and at most twice as much.
@@ -171,7 +171,7 @@ function createReader(folder: string) {
       const complete = bytes.subarray(0, bytesRead === 0 ? 0 : bytes.lastIndexOf(10, bytesRead - 1) + 1)
       const lines = complete.toString().split('\n')
       // A full disk or a killed writer can leave a truncated line, which is skipped.
-      const entries = lines.flatMap((line) => parseJsonWith(entrySchema, line) ?? [])
+      const entries = lines.flatMap((line) => tryParseJson(entrySchema, line) ?? [])
       return { inode: ino, entries, end: offset + complete.length }
     } finally {
       await handle.close()

@@ -7,7 +7,7 @@ import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import * as v from 'valibot'
-import { parseJsonWith, readTextOrEmpty, tryOrUndefined } from './best-effort.ts'
+import { readTextOrEmpty, tryOrUndefined, tryParseJson } from './best-effort.ts'
 import { readProcess } from './service/process-table.ts'
 import { initialServiceState, serviceStateSchema } from './service/service-state.ts'
 
@@ -77,4 +77,4 @@ export const removeUnitRuntimeDirectory = (directory: string, unit: string): voi
 
 /** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
 export const readSavedState = (directory: string, unit: string): SavedUnitState | undefined =>
-  parseJsonWith(savedStateSchema, readTextOrEmpty(join(unitRuntimeDirectory(directory, unit), 'state.json')))
+  tryParseJson(savedStateSchema, readTextOrEmpty(join(unitRuntimeDirectory(directory, unit), 'state.json')))

@@ -5,7 +5,7 @@ import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
-import { type ControllerContext, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
+import { type ControllerDeps, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
 
 export type TimerController = UnitController & {
   /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
@@ -14,7 +14,7 @@ export type TimerController = UnitController & {
   readonly resume: () => void
 }
 
-export type TimerContext = ControllerContext & {
+export type TimerControllerDeps = ControllerDeps & {
   /** When the supervisor started. */
   readonly startupMs: number
   readonly random: Random
@@ -28,7 +28,7 @@ export type TimerContext = ControllerContext & {
 
 type TimerDefinition = Extract<UnitDefinition, { readonly kind: 'timer' }>['timer']
 
-export function createTimerController(context: TimerContext): TimerController {
+export function createTimerController(context: TimerControllerDeps): TimerController {
   const { log, onChange, onDetail, random } = context
   let timer: TimerDefinition | undefined
   let state = initialSavedState.timer

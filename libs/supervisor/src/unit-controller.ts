@@ -27,7 +27,7 @@ export type UnitController = {
 }
 
 /** The unit's name and log, and the callbacks through which a `UnitController` reports to the supervisor. */
-export type ControllerContext = {
+export type ControllerDeps = {
   readonly name: string
   readonly log: UnitLog
   /**

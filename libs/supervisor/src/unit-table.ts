@@ -28,7 +28,7 @@ import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { createServiceController, type ServiceController } from './service-controller.ts'
 import { createTargetController } from './target-controller.ts'
 import { createTimerController, type TimerController } from './timer-controller.ts'
-import { type ControllerContext, msSinceBoot, type UnitController } from './unit-controller.ts'
+import { type ControllerDeps, msSinceBoot, type UnitController } from './unit-controller.ts'
 import { buildUnitGraph } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
 
@@ -96,7 +96,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     const known = units.get(name)
     if (known !== undefined) return known
     const unitLog = createUnitLog(directory, name, () => unit.run.details().invocationId, log)
-    const context: ControllerContext = {
+    const context: ControllerDeps = {
       name,
       log: unitLog,
       onChange: (change, isWholeRun) => changed(unit, change, isWholeRun),
@@ -110,7 +110,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     return unit
   }
 
-  function createRun(context: ControllerContext): Unit['run'] {
+  function createRun(context: ControllerDeps): Unit['run'] {
     const { name } = context
     switch (unitTypeOf(name)) {
       case 'service':

@@ -2,7 +2,7 @@
 
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import { parseJsonWith } from './best-effort.ts'
+import { tryParseJson } from './best-effort.ts'
 
 /**
  * The socket protocol's version, which the supervisor and its client must share. Increment it whenever messages change.
@@ -63,7 +63,7 @@ export type Reply = v.InferOutput<typeof replySchema>
 export type WireError = NonNullable<Reply['error']>
 
 /** Parses a line from a manager. Returns undefined if it is not a valid request. */
-export const parseRequest = (line: string) => parseJsonWith(requestSchema, line)
+export const parseRequest = (line: string) => tryParseJson(requestSchema, line)
 
 /** Parses a line from the supervisor. Returns undefined if it is invalid. */
-export const parseSupervisorMessage = (line: string) => parseJsonWith(answerSchema, line)
+export const parseSupervisorMessage = (line: string) => tryParseJson(answerSchema, line)

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { lockPathOf, readLockHolder } from '@cluster/fs'
+import { lockSubdirectory, readLockHolder } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { failingUnitFixtures } from '@cluster/testing/contracts/unit-manager'
@@ -243,7 +243,7 @@ it('an upgrade replaces the supervisor, and leaves the processes', async () => {
   const supervisor = await supervisorOf(machine)
   await machine.units[Symbol.asyncDispose]()
   // Pretend that the running supervisor has an older protocol version.
-  const lock = join(lockPathOf(machine.directory), '0000000000000001')
+  const lock = join(lockSubdirectory(machine.directory), '0000000000000001')
   await writeFile(lock, JSON.stringify({ ...JSON.parse(await readFile(lock, 'utf8')), label: '1' }))
   const units = await world.open(machine.directory)
   expect((await look(units, 'a.service')).mainPid).toBe(before.mainPid)

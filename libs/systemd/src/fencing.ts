@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOneSettings } from '@cluster/unit-file'
-import { type FencingDeadline, localAdditionMarker, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
+import { appendedBlockMarker, type FencingDeadline, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
 
 export type FencingGuards = {
   /**
@@ -29,7 +29,7 @@ export type FencingGuards = {
 /** Appends `BindsTo=` and `After=` on the unit's guard: a service that exits at the unit's fencing deadline. */
 export function withFencingGuard(name: string, text: string): string {
   const guard = `fleet-permit@${instanceOf(name)}.service`
-  return `${text}${localAdditionMarker}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
+  return `${text}${appendedBlockMarker}it runs only while it has a permit.\n[Unit]\nBindsTo=${guard}\nAfter=${guard}\n`
 }
 
 /** The instance name of a unit's fencing guard service: readable, unique, and within systemd's length limit. */

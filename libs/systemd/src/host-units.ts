@@ -10,9 +10,9 @@ import { parseEnvAssignments } from '@cluster/unit-file'
 import {
   type HostUnit,
   type HostUnitFile,
+  restoreSubmittedUnit,
   SystemdError,
   withContainerCleanup,
-  withoutLocalAdditions,
 } from '@cluster/unit-manager'
 
 /** The administrator's unit directory. */
@@ -67,7 +67,7 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
 /** Reads a unit file without the lines that fleetd adds locally. */
 const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   path,
-  text: Buffer.from(withoutLocalAdditions(await readFile(path))).toString('utf8'),
+  text: Buffer.from(restoreSubmittedUnit(await readFile(path))).toString('utf8'),
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
 })
 

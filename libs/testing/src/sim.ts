@@ -7,7 +7,7 @@ export { type SimOptions, type SimOutcome, simulate } from './sim/simulate.ts'
 
 // For simulations of other servers.
 
-export { CheckedRaft } from './sim/checked-raft.ts'
+export { InvariantCheckedRaft } from './sim/checked-raft.ts'
 export { type DurableState, RaftInvariantChecker } from './sim/checker.ts'
 export type { FaultRates } from './sim/faults.ts'
 export { provokeReelection } from './sim/reelection.ts'

@@ -2,14 +2,14 @@
  * For each lint rule, a unit that violates it and the corrected unit. Most violations were recorded with
  * systemd-analyze verify (vectors, lint-examples.json).
  */
-import type { LintContext, LintFile, LintId } from '@cluster/unit-file'
+import type { LintFile, LintId, LintTargetFacts } from '@cluster/unit-file'
 
 /** Files that trigger the rule, and the same files corrected. */
 export type LintExample = {
   readonly bad: readonly LintFile[]
   readonly good: readonly LintFile[]
   /** The lint context for both. */
-  readonly context?: LintContext
+  readonly context?: LintTargetFacts
 }
 
 const file = (path: string, text: string, mode?: number): LintFile =>

@@ -12,7 +12,7 @@ import {
   readRequest,
   signRequest,
 } from '@cluster/pki'
-import { type CertificateLedger, subjectKeyIdOf } from './ledger.ts'
+import { type CertificateLedger, certificateKeyId } from './ledger.ts'
 import { verifyJoinSecret } from './token.ts'
 
 /** A machine's request to join. */
@@ -44,13 +44,13 @@ export async function admitMachine(
   if ((await ledger.revokedKeyIds()).has(keyId))
     throw refusal(`the key of machine ${machine} was shut out`, `delete the key there, and ${replace}`)
   const current = (await ledger.machines()).find((one) => one.machine === machine)?.certificate
-  const isCurrentKey = current !== undefined && subjectKeyIdOf(current) === keyId
+  const isCurrentKey = current !== undefined && certificateKeyId(current) === keyId
   if (current !== undefined && current.notAfter > now && !isCurrentKey)
     throw refusal(
       `there is a machine ${machine} with another key`,
       `if it was installed anew, revoke it, and ${replace}`,
     )
-  const keyIds = (await ledger.issuedTo(machine)).map(subjectKeyIdOf)
+  const keyIds = (await ledger.issuedTo(machine)).map(certificateKeyId)
   // A machine that rejoins with its current key may use a token not tied to its ID, or reuse the one with which it
   // joined.
   const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]

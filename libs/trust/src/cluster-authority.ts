@@ -16,22 +16,22 @@ import { type AdmissionRequest, admitMachine, hashMachineKeyHistory } from './ad
 import {
   advanceCaRotation,
   createCaGeneration,
-  generationNumbersIn,
-  pendingMachinesFile,
+  parseCaGenerationNumbers,
   readCaGenerations,
+  rotationWaitListFile,
 } from './generations.ts'
 import {
   type CertificateLedger,
+  certificateKeyId,
   createCertificateLedger,
   ignoreNotFound,
   type MachineCertificate,
-  machineIdOf,
-  subjectKeyIdOf,
+  machineIdInCert,
 } from './ledger.ts'
 import { buildRevocationLists } from './revocation.ts'
 import type { AuthorityStorage } from './storage.ts'
 import { signJoinToken } from './token.ts'
-import { parseOrEmpty } from './trust-bundle.ts'
+import { parsePemOrEmpty } from './trust-bundle.ts'
 
 /** The certificate that a machine reports to be using, and the CAs that it trusts. */
 export type MachineCertificateReport = {
@@ -106,7 +106,7 @@ export type ClusterAuthority = {
 
 /** Creates the CA of a new cluster. @throws `pki/exists` */
 export async function initClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
-  const [generation = 1] = generationNumbersIn(await storage.root.list())
+  const [generation = 1] = parseCaGenerationNumbers(await storage.root.list())
   await createCaGeneration(storage.root, generation)
   return await loadClusterAuthority(storage)
 }
@@ -120,7 +120,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
   }
   const ledger = createCertificateLedger(storage, () => state.certificates)
   const readPending = async (): Promise<readonly string[]> =>
-    (await root.read(pendingMachinesFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
+    (await root.read(rotationWaitListFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
   let lastAdmission: Promise<unknown> = Promise.resolve()
 
   return {
@@ -129,7 +129,8 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
     },
     createToken: (url, lifetimeMs, now = new Date(), role = 'agent', binding = undefined) =>
       signJoinToken(state.signer, url, { role, expiresAtMs: now.getTime() + lifetimeMs, binding }),
-    bindingOf: async (machine) => hashMachineKeyHistory(machine, (await ledger.issuedTo(machine)).map(subjectKeyIdOf)),
+    bindingOf: async (machine) =>
+      hashMachineKeyHistory(machine, (await ledger.issuedTo(machine)).map(certificateKeyId)),
     admit(admission) {
       // Admissions run one at a time. Otherwise two keys could both find the same ID free.
       const admitted = lastAdmission.then(() => admitMachine(state.signer, ledger, admission))
@@ -145,7 +146,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
     },
     async renew(old, lifetimeMs, now = new Date()) {
       const expired = (await ledger.issued()).filter(
-        (one) => one.serial !== old.serial && one.notAfter < now && subjectKeyIdOf(one) === subjectKeyIdOf(old),
+        (one) => one.serial !== old.serial && one.notAfter < now && certificateKeyId(one) === certificateKeyId(old),
       )
       const issuer = state.certificates.find((one) => hasIssuerName(old, one))
       const renewed = await ledger.add(await renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
@@ -172,7 +173,8 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
       const pending = (await ledger.machines()).flatMap(({ machine, certificate }) =>
         certificate.notAfter > now && !ready.has(machine) ? machine : [],
       )
-      if (pending.join() !== (await readPending()).join()) await root.overwrite(pendingMachinesFile, pending.join('\n'))
+      if (pending.join() !== (await readPending()).join())
+        await root.overwrite(rotationWaitListFile, pending.join('\n'))
       return pending
     },
     async advanceRotation() {
@@ -192,11 +194,11 @@ async function importReports(texts: ReadonlyMap<string, string>, ledger: Certifi
   const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
   const reports = new Map<string, MachineCertificateReport>()
   for (const [machine, text] of texts) {
-    const [certificate, ...authorities] = parseOrEmpty(readCertificates, text.slice(0, reportLengthMax))
+    const [certificate, ...authorities] = parsePemOrEmpty(readCertificates, text.slice(0, reportLengthMax))
     if (
       certificate === undefined ||
       !isMachineRole(readCertificateRole(certificate)?.role) ||
-      machineIdOf(certificate) !== machine
+      machineIdInCert(certificate) !== machine
     )
       continue
     if (!serials.has(certificate.serial)) {

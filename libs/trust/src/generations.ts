@@ -37,7 +37,7 @@ export async function readCaGenerations(root: StorageDirectory, cached?: CaGener
       readCertificate(await root.read(`${name}.crt`)),
       await readKey(await root.read(`${name}.key`, 'secret')),
     )
-  const [oldest = 1, following] = generationNumbersIn(names)
+  const [oldest = 1, following] = parseCaGenerationNumbers(names)
   const first = await read(fileNameOf(oldest))
   const next = following === undefined ? undefined : await read(fileNameOf(following))
   const all = next === undefined ? [first] : [first, next]
@@ -68,15 +68,15 @@ export async function advanceCaRotation(
   const old = fileNameOf(oldest)
   // Removing the certificate commits the rotation. The rest is clean-up.
   await root.remove(`${old}.crt`)
-  await root.remove(`${old}.key`, `${old}.signs`, pendingMachinesFile)
+  await root.remove(`${old}.key`, `${old}.signs`, rotationWaitListFile)
 }
 
 /** The file that lists the machines which a CA rotation is waiting for. */
-export const pendingMachinesFile = 'awaited'
+export const rotationWaitListFile = 'awaited'
 
 const fileNameOf = (generation: number): string => (generation === 1 ? 'ca' : `ca-${generation}`)
 
-export const generationNumbersIn = (names: readonly string[]): readonly number[] =>
+export const parseCaGenerationNumbers = (names: readonly string[]): readonly number[] =>
   names
     .filter((name) => /^ca(-\d+)?\.crt$/.test(name))
     .map((name) => Number(/\d+/.exec(name) ?? 1))

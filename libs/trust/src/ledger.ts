@@ -36,15 +36,15 @@ export function createCertificateLedger(storage: AuthorityStorage, authorities: 
     issued,
     revokedKeyIds,
     issuedTo: async (machine: string): Promise<readonly Certificate[]> =>
-      (await issued()).filter((one) => machineIdOf(one) === machine),
+      (await issued()).filter((one) => machineIdInCert(one) === machine),
     async machines(): Promise<readonly MachineCertificate[]> {
       const [all, revoked] = [await issued(), await revokedKeyIds()]
       const latest = new Map<string, MachineCertificate>()
       for (const certificate of all) {
-        const [machine, keyId] = [machineIdOf(certificate), subjectKeyIdOf(certificate)]
+        const [machine, keyId] = [machineIdInCert(certificate), certificateKeyId(certificate)]
         if (revoked.has(keyId)) continue
         const previous = latest.get(machine)
-        const isRenewal = previous !== undefined && subjectKeyIdOf(previous.certificate) === keyId
+        const isRenewal = previous !== undefined && certificateKeyId(previous.certificate) === keyId
         latest.set(machine, { machine, certificate, isRenewal })
       }
       return [...latest.values()]
@@ -60,7 +60,10 @@ export function createCertificateLedger(storage: AuthorityStorage, authorities: 
     },
     /** Revokes the keys of these certificates. Returns how many were not revoked before. */
     async revokeKeys(certificates: readonly Certificate[]): Promise<number> {
-      const [byKeyId, revoked] = [new Map(certificates.map((one) => [subjectKeyIdOf(one), one])), await revokedKeyIds()]
+      const [byKeyId, revoked] = [
+        new Map(certificates.map((one) => [certificateKeyId(one), one])),
+        await revokedKeyIds(),
+      ]
       const added = [...byKeyId].filter(([keyId]) => !revoked.has(keyId))
       for (const [keyId, { pem }] of added) await storage.revoked.create(`${keyId}.crt`, pem)
       return added.length
@@ -69,12 +72,12 @@ export function createCertificateLedger(storage: AuthorityStorage, authorities: 
 }
 
 /** The machine ID in a certificate's role, or an empty string. */
-export const machineIdOf = (certificate: Certificate): string => readCertificateRole(certificate)?.holder ?? ''
+export const machineIdInCert = (certificate: Certificate): string => readCertificateRole(certificate)?.holder ?? ''
 
 const keyIds = new WeakMap<Certificate, string>()
 
 /** The ID of a certificate's key. Cached, because the CA compares the keys of all machines every second. */
-export const subjectKeyIdOf = (certificate: Certificate): string =>
+export const certificateKeyId = (certificate: Certificate): string =>
   getOrCreate(keyIds, certificate, () => computeKeyIdentifier(certificate.publicKey))
 
 /** Another process may have removed a file after the directory was listed. */

@@ -6,7 +6,7 @@ import type { Clock } from '@cluster/prelude'
 import type { TrustDistributionStore } from './authority-round.ts'
 import { readMachineCredentials } from './machine-trust.ts'
 import type { MachineCredentialStorage } from './storage.ts'
-import { parseOrEmpty } from './trust-bundle.ts'
+import { parsePemOrEmpty } from './trust-bundle.ts'
 
 /** When a machine's certificate expires (ISO 8601), and whether it should have been renewed by now. */
 export type CertificateExpiry = { readonly machineId: string; readonly notAfter: string; readonly isOverdue: boolean }
@@ -35,7 +35,7 @@ export async function listCertificateExpiries(
     authorities.some((authority) => hasIssuerName(one, authority)) &&
     !revocationLists.some(({ revoked }) => revoked.has(one.serial))
   return [...texts].flatMap(([machineId, text]) => {
-    const [certificate] = parseOrEmpty(readCertificates, text)
+    const [certificate] = parsePemOrEmpty(readCertificates, text)
     if (certificate === undefined || !isTrusted(certificate)) return []
     const { notAfter } = certificate
     // Renewal begins when a third of the lifetime is left, so a quarter means that it has failed.

@@ -15,7 +15,7 @@ import {
   readRevocationLists,
 } from '@cluster/pki'
 import type { MachineCredentialStorage } from './storage.ts'
-import { parseOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
+import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
 /** The parsed credentials of a machine. */
 export type ParsedMachineCredentials = {
@@ -46,13 +46,13 @@ export function applyTrustUpdate(
   update: TrustUpdate,
   now: Date,
 ): ParsedMachineCredentials {
-  const lists = [...held.revocationLists, ...parseOrEmpty(readRevocationLists, update.revocationLists)]
+  const lists = [...held.revocationLists, ...parsePemOrEmpty(readRevocationLists, update.revocationLists)]
   const newestListOf = (authority: Certificate): readonly RevocationList[] =>
     lists
       .filter((list) => isCrlIssuedBy(list, authority))
       .sort((one, other) => Number(other.number - one.number))
       .slice(0, 1)
-  const [offered] = parseOrEmpty(readCertificates, update.certificate)
+  const [offered] = parsePemOrEmpty(readCertificates, update.certificate)
   const certificate = offered !== undefined && isRenewalFor(held, offered, now) ? offered : held.certificate
   const bundled = verifyTrustBundle(update.trustBundle ?? '', held.authorities.at(-1))
   const isUsable =

@@ -8,7 +8,7 @@ import {
   type RevocationList,
   readRevocationLists,
 } from '@cluster/pki'
-import { type CertificateLedger, subjectKeyIdOf } from './ledger.ts'
+import { type CertificateLedger, certificateKeyId } from './ledger.ts'
 import type { RotationOptions } from './rotation.ts'
 
 /** One CRL per CA. See `ClusterAuthority.revocationLists`. */
@@ -22,7 +22,7 @@ export async function buildRevocationLists(
   // A CA that was restored from a backup learns of later revocations from the published CRLs.
   await ledger.revokeKeys(issued.filter(({ serial }) => published.some((list) => list.revoked.has(serial))))
   const revokedKeyIds = await ledger.revokedKeyIds()
-  const revoked = issued.filter((one) => one.notAfter > now && revokedKeyIds.has(subjectKeyIdOf(one)))
+  const revoked = issued.filter((one) => one.notAfter > now && revokedKeyIds.has(certificateKeyId(one)))
   const nextListOf = async (authority: Authority): Promise<RevocationList> => {
     const { certificate } = authority
     const previous = published.find((list) => isCrlIssuedBy(list, certificate))

@@ -19,11 +19,11 @@ export function verifyTrustBundle(bundle: string, newest: Certificate | undefine
   const [, signature = '', text = ''] = /^(\S+)\n(.*)$/s.exec(bundle) ?? []
   const isSigned =
     newest !== undefined && verify('sha256', Buffer.from(text), newest.publicKey, Buffer.from(signature, 'base64'))
-  return isSigned ? parseOrEmpty(readCertificates, text) : []
+  return isSigned ? parsePemOrEmpty(readCertificates, text) : []
 }
 
 /** Parses untrusted text from the store. Text that is missing or malformed yields an empty list. */
-export function parseOrEmpty<Value>(read: (text: string) => readonly Value[], text?: string): readonly Value[] {
+export function parsePemOrEmpty<Value>(read: (text: string) => readonly Value[], text?: string): readonly Value[] {
   try {
     return text === undefined ? [] : read(text)
   } catch {

@@ -27,7 +27,7 @@ export type { UnitMessage } from './values/unit-message.ts'
 // Lint.
 
 export { type CatalogueEntry, type LintId, type LintSeverity, lintCatalogue } from './lint/catalogue.ts'
-export type { LintContext, LintFile, LintFinding } from './lint/finding.ts'
+export type { LintFile, LintFinding, LintTargetFacts } from './lint/finding.ts'
 export { fixUnit, fixUnits, type LintLimits, type LintReport, lintReport, lintUnit, lintUnits } from './lint/lint.ts'
 export { sarifLog } from './lint/sarif.ts'
 

@@ -1,6 +1,6 @@
 /** Tests of the lint rules for units in a cluster. */
 import { describe, expect, it } from 'vitest'
-import { fixUnits, type LintContext, type LintFile, lintUnits } from '../src/index.ts'
+import { fixUnits, type LintFile, type LintTargetFacts, lintUnits } from '../src/index.ts'
 
 const unit = (path: string, ...lines: readonly string[]): LintFile => ({ path, text: `${lines.join('\n')}\n` })
 const service = (path: string, unitLines: readonly string[] = [], fleetLines: readonly string[] = []): LintFile =>
@@ -12,7 +12,7 @@ const service = (path: string, unitLines: readonly string[] = [], fleetLines: re
     ...(fleetLines.length === 0 ? [] : ['[X-Fleet]', ...fleetLines]),
   )
 
-const found = (id: string, files: readonly LintFile[], context: LintContext = {}) =>
+const found = (id: string, files: readonly LintFile[], context: LintTargetFacts = {}) =>
   lintUnits(files, context)
     .filter((finding) => finding.id === id)
     .map(

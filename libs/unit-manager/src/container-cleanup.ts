@@ -10,8 +10,8 @@ import { containerRunOptionValue, findContainerRunCommands, readOptions } from '
 import { prePullLines } from './image-pull.ts'
 
 /** The comment that precedes every block that this machine appends to a unit file. */
-export const localAdditionMarker = '\n# Added on this machine: '
-const heading = `${localAdditionMarker}containers end with their unit.\n`
+export const appendedBlockMarker = '\n# Added on this machine: '
+const heading = `${appendedBlockMarker}containers end with their unit.\n`
 
 /**
  * Records the units whose containers have a `--restart` policy. docker restarts those after a reboot, possibly long
@@ -53,9 +53,9 @@ export function withContainerCleanup(unit: string, text: string): string {
 }
 
 /** Restores the original bytes of a unit file by removing the labels and blocks that this machine added. */
-export function withoutLocalAdditions(file: Uint8Array): Uint8Array {
+export function restoreSubmittedUnit(file: Uint8Array): Uint8Array {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
-  const at = bytes.indexOf(localAdditionMarker)
+  const at = bytes.indexOf(appendedBlockMarker)
   if (!bytes.includes(heading)) return at === -1 ? file : file.subarray(0, at)
   return Buffer.from(bytes.toString('latin1', 0, at).replace(addedLabel, ''), 'latin1')
 }

@@ -29,11 +29,11 @@ export type {
 
 export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
 export {
+  appendedBlockMarker,
   containerStopScript,
-  localAdditionMarker,
   restartPolicyRecordDirectory,
+  restoreSubmittedUnit,
   withContainerCleanup,
-  withoutLocalAdditions,
 } from './container-cleanup.ts'
 export { withContainerError } from './diagnose/container-errors.ts'
 export {

@@ -64,7 +64,7 @@ export class RunLengthEncodedTerms {
 }
 
 /** The state of a log while its records are read. */
-export class LogState {
+export class LogReplayState {
   readonly terms = new RunLengthEncodedTerms()
   /** The file position of each entry from `terms.baseIndex + 1` on: segment ordinal × 2^32 + offset. */
   readonly positions: number[] = []

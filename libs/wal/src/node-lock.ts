@@ -1,5 +1,5 @@
 /** Locks a data directory, and reports a conflict as a `WalError`. */
-import { lockDirectory, lockPathOf } from '@cluster/fs'
+import { lockDirectory, lockSubdirectory } from '@cluster/fs'
 import type { DiskLock } from './disk.ts'
 import { WalError } from './errors.ts'
 
@@ -12,7 +12,7 @@ export function lockDataDirectory(directory: string): DiskLock {
   const lock = lockDirectory(directory)
   if (lock.ok) return lock.value
   const conflict = lock.error
-  const lockPath = lockPathOf(directory)
+  const lockPath = lockSubdirectory(directory)
   if (conflict.kind === 'contended') {
     const message = `${directory} cannot be locked after ${conflict.attempts} attempts: other processes keep taking it`
     throw new WalError('wal/in-use', message, { hint: `see which processes use ${lockPath}` })

@@ -18,7 +18,7 @@ import {
 } from './layout.ts'
 import { addSegmentHeaderRecords, DurableLog, type LogDependencies, newSegmentId, writeAll } from './log.ts'
 import type { HardState, Log, LogEntry, LogIdentity, RecoveredLogState } from './log-port.ts'
-import { LogState } from './log-state.ts'
+import { LogReplayState } from './log-state.ts'
 import { createNodeDisk } from './node-disk.ts'
 import type { SegmentInfo, SnapshotPosition } from './payload.ts'
 import { type LogProblem, type LogScan, readEntries, readLog, type SegmentScan } from './read-log.ts'
@@ -120,7 +120,7 @@ function createLog(deps: LogDependencies, identity: LogIdentity): Opened {
     isRecycled: false,
     identity,
   }
-  const state = new LogState()
+  const state = new LogReplayState()
   const name = segmentName(info.number, info.firstIndex)
   const buffer = new BatchBuffer()
   withFile(disk, join(building, name), 'create', (first) => {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type Disk, readFully, withFile } from './disk.ts'
 import { parseSegmentName } from './layout.ts'
 import type { LogEntry, LogIdentity } from './log-port.ts'
-import { LogState } from './log-state.ts'
+import { LogReplayState } from './log-state.ts'
 import { decodeHardState, decodeSegmentInfo, decodeSnapshotPosition, entryPrefixBytes, readUint64 } from './payload.ts'
 import { headerBytes, type RecordHeader, recordType } from './record.ts'
 import { type SegmentProblem, type SegmentScanResult, walkSegment } from './walk.ts'
@@ -27,14 +27,14 @@ export type LogProblem = { readonly path: string } & SegmentProblem
 
 export type LogScan = {
   readonly segments: readonly SegmentScan[]
-  readonly state: LogState
+  readonly state: LogReplayState
   readonly identity: LogIdentity | undefined
   readonly problem: LogProblem | undefined
 }
 
 /** Reads every segment in a directory, oldest first. */
 export function readLog(disk: Disk, directory: string): LogScan {
-  const state = new LogState()
+  const state = new LogReplayState()
   const segments: SegmentScan[] = []
   const files = disk.list(directory).flatMap((name) => {
     const parsed = parseSegmentName(name)
@@ -101,7 +101,7 @@ function loadSegment(disk: Disk, path: string, memory: SegmentMemory): Buffer {
 }
 
 function takeRecord(
-  state: LogState,
+  state: LogReplayState,
   bytes: Buffer,
   header: RecordHeader,
   at: number,

@@ -77,7 +77,7 @@ const partSeal = (header: Uint8Array, sum: SnapshotSizeAndChecksum): number =>
   crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
 /** A byte range that the reader requests. The answer is shorter at the end of the file. */
-export type ReadRequest = { readonly position: number; readonly lengthBytes: number }
+export type FileRangeRequest = { readonly position: number; readonly lengthBytes: number }
 
 /** The result of verifying a snapshot file. */
 export type SnapshotVerification =
@@ -87,7 +87,7 @@ export type SnapshotVerification =
 
 /** A step of the reader: a request for bytes, or a verified part. */
 export type SnapshotReaderStep =
-  | ({ readonly kind: 'read' } & ReadRequest)
+  | ({ readonly kind: 'read' } & FileRangeRequest)
   | { readonly kind: 'part'; readonly part: Uint8Array }
 
 /** Reads and verifies a snapshot file. Resume a `read` step with the bytes, and a `part` step with any value. */
@@ -154,7 +154,7 @@ export function verifySnapshotFile(file: DiskFile): SnapshotVerification {
   }
 }
 
-function readRange(file: DiskFile, { position, lengthBytes }: ReadRequest): Uint8Array {
+function readRange(file: DiskFile, { position, lengthBytes }: FileRangeRequest): Uint8Array {
   const target = new Uint8Array(lengthBytes)
   return target.subarray(0, readFully(file, target, position))
 }

@@ -14,8 +14,8 @@ import {
   encodeFooter,
   encodePartHeader,
   encodeSnapshotHeader,
+  type FileRangeRequest,
   partBytesMax,
-  type ReadRequest,
   readSnapshotFile,
   type SnapshotVerification,
 } from './snapshot-file.ts'
@@ -157,7 +157,7 @@ function refuseDamaged(verdict: SnapshotVerification, path: string): void {
   throw new WalError('wal/snapshot-failed', what, { hint: 'use an older one, or have the state sent again' })
 }
 
-async function readRange(file: AsyncDiskFile, { position, lengthBytes }: ReadRequest): Promise<Uint8Array> {
+async function readRange(file: AsyncDiskFile, { position, lengthBytes }: FileRangeRequest): Promise<Uint8Array> {
   const target = new Uint8Array(lengthBytes)
   let got = 0
   while (got < lengthBytes) {

@@ -1,8 +1,8 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
 
-import { decide, etcdV2Rules, principalOf } from '@cluster/auth'
+import { decide, etcdV2Rules, userToPrincipal } from '@cluster/auth'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
-import { createSnapshot, predictPlacementImpact } from '@cluster/fleet-ops'
+import { predictPlacementImpact, toClusterSnapshot } from '@cluster/fleet-ops'
 import { createStore } from '@cluster/kv-store/v2'
 import { byteStringOf, decodeUtf8ByteString } from '@cluster/prelude'
 import { firstSnapshot, Raft } from '@cluster/raft'
@@ -17,7 +17,7 @@ export async function program() {
   const options = readOptions(web)
   const units = ['web@1.service', 'web@2.service', 'web@3.service'].map((name) => unitFromText(name, web))
   const state = { machines: ['m1', 'm2'].map((id) => ({ id, metadata: {} })), units }
-  const picture = createSnapshot(
+  const picture = toClusterSnapshot(
     [{ name: 'a.service', options: [], targetState: 'launched', machineId: 'm1' }],
     state.machines,
   )
@@ -36,7 +36,7 @@ export async function program() {
   } as const
   const applied = store.apply(command, { index: 1, timeMs: 0 })
   const rules = etcdV2Rules(() => ({ name: 'web', permissions: { read: ['/a/*'], write: [] } }))
-  const ann = principalOf({ name: 'ann', passwordHash: '', roles: ['web'] })
+  const ann = userToPrincipal({ name: 'ann', passwordHash: '', roles: ['web'] })
   const raft = new Raft({ id: 'a', random: { next: () => 0 }, snapshot: firstSnapshot(['a']) })
   const committed: number[] = []
   raft.tick()

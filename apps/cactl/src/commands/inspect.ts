@@ -1,6 +1,6 @@
 import { printJson, renderTable } from '@cluster/cli'
 import { type Certificate, describeKey, readCertificateRole, renderName } from '@cluster/pki'
-import { visibleText } from '@cluster/prelude'
+import { escapeInvisibleChars } from '@cluster/prelude'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
 import { cactlCommand } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'
@@ -40,6 +40,6 @@ const factsOf = (certificate: Certificate) => {
 
 function rowOf(fact: string, value: string | readonly string[] | undefined): readonly (readonly string[])[] {
   // The certificate is untrusted input, so escape control characters before printing.
-  const text = visibleText(typeof value === 'string' ? value : (value?.join(', ') ?? ''))
+  const text = escapeInvisibleChars(typeof value === 'string' ? value : (value?.join(', ') ?? ''))
   return text === '' ? [] : [[fact, text]]
 }

@@ -4,7 +4,7 @@ import { type Command, defineCommand, outputFlag, printTable } from '@cluster/cl
 import * as v from 'valibot'
 import { checkPeerInAnyNetwork } from '../check-in-networks.ts'
 import type { FlanneldCommandContext } from '../command.ts'
-import { hostNetworkFlags } from '../flag-table.ts'
+import { interfaceAndFirewallFlags } from '../flag-table.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ subnet: v.string(), hops: v.array(v.unknown()) })
@@ -16,7 +16,7 @@ export const checkCommand: Command<FlanneldCommandContext> = defineCommand({
     'Checks lease, link, route, neighbour, forwarding entry, firewall and MTU, in the order in which a packet needs\n' +
     'them. Then checks for a second whether arriving packets are dropped. Exits with 1 if a hop is broken.',
   examples: [{ line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' }],
-  flags: { output: outputFlag, ...hostNetworkFlags },
+  flags: { output: outputFlag, ...interfaceAndFirewallFlags },
   argsMax: 1,
   run: async (context, invocation) => {
     const { flags, args } = invocation

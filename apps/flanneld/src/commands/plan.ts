@@ -3,7 +3,7 @@
 import { type Command, defineCommand, outputFlag, printJson } from '@cluster/cli'
 import * as v from 'valibot'
 import type { FlanneldCommandContext } from '../command.ts'
-import { hostNetworkFlags } from '../flag-table.ts'
+import { interfaceAndFirewallFlags } from '../flag-table.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
 
 const shape = v.object({ networks: v.array(v.object({ lines: v.array(v.string()), notes: v.array(v.string()) })) })
@@ -17,7 +17,7 @@ export const planCommand: Command<FlanneldCommandContext> = defineCommand({
     { line: 'flanneld plan', about: 'What has somebody changed by hand?' },
     { line: 'flanneld plan --iface eth1 --ip-masq', about: 'What will the first start do here?' },
   ],
-  flags: { output: outputFlag, ...hostNetworkFlags },
+  flags: { output: outputFlag, ...interfaceAndFirewallFlags },
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context

@@ -4,7 +4,7 @@ import { type Command, defineCommand, outputFlag, printJson, printTable } from '
 import type { FlannelStatus, PeerStatus } from '@cluster/flannel'
 import * as v from 'valibot'
 import type { FlanneldCommandContext } from '../command.ts'
-import { hostNetworkFlags } from '../flag-table.ts'
+import { interfaceAndFirewallFlags } from '../flag-table.ts'
 import { formatSecondsAsGoDuration } from '../flannel-messages.ts'
 import { version } from '../version.ts'
 import { queryDaemonOrStore } from '../without-daemon.ts'
@@ -20,7 +20,7 @@ export const statusCommand: Command<FlanneldCommandContext> = defineCommand({
     { line: 'flanneld status', about: 'For a person' },
     { line: 'flanneld status --output json', about: 'For a script' },
   ],
-  flags: { output: outputFlag, ...hostNetworkFlags },
+  flags: { output: outputFlag, ...interfaceAndFirewallFlags },
   argsMax: 0,
   run: async (context, invocation) => {
     const { io, signal } = context

@@ -3,14 +3,14 @@
 import { type CommandGroup, exitCodes, printJson } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
-import { visibleText } from '@cluster/prelude'
-import type { Context, FleetContext } from '../context.ts'
+import { escapeInvisibleChars } from '@cluster/prelude'
+import type { Context, EtcdClientState } from '../context.ts'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
 /** The context of a subcommand, with the current access rules. */
-type AuthContext = FleetContext & {
+type AuthContext = EtcdClientState & {
   readonly rules: FleetAccessRules
   readonly isJson: boolean
   /** Prints a confirmation, unless JSON was asked for, and returns exit code 0. */
@@ -127,9 +127,9 @@ async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promis
   if (isJson) printJson(io, { on: isOn, users })
   else {
     for (const { name, roles, hasToken, hasPassword } of users) {
-      const rights = visibleText(roles.join(', ')) || '-'
+      const rights = escapeInvisibleChars(roles.join(', ')) || '-'
       const has = `${hasToken ? '\thas a token' : ''}${hasPassword ? '\thas a password' : ''}`
-      io.stdout.write(`${visibleText(name)}\t${rights}${has}\n`)
+      io.stdout.write(`${escapeInvisibleChars(name)}\t${rights}${has}\n`)
     }
     const off = 'Roles do not hold: whoever reaches the API may do everything. See "fleetctl auth on".'
     printStderr({ io }, isOn ? 'Roles hold.' : off)

@@ -13,7 +13,7 @@ import {
   resolveUnits,
   waitForRemoval,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
@@ -57,7 +57,7 @@ export const command = defineUnitsCommand({
 })
 
 async function waitUntilGone(
-  context: FleetContext,
+  context: EtcdClientState,
   names: readonly string[],
   options: RemovalOptions,
 ): Promise<number> {

@@ -13,7 +13,7 @@ import {
   readMachines,
   resolveUnits,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
@@ -53,7 +53,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: FleetContext, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
+async function run(context: EtcdClientState, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const { machine, ...request } = flags
   const [argument] = parseUnitArguments(args)
@@ -89,7 +89,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
 }
 
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
-function printPreviousMachine({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
+function printPreviousMachine({ io }: EtcdClientState, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)

@@ -14,7 +14,7 @@ import {
   type UnitArgument,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { findSupervisorDir, printPublishedStatus, renderUnitFailureReason } from '../machines/published-status.ts'
@@ -53,7 +53,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: FleetContext, { args, flags }: Invocation<typeof statusFlags>): Promise<number> {
+async function run(context: EtcdClientState, { args, flags }: Invocation<typeof statusFlags>): Promise<number> {
   if (args.length === 0) {
     return await printClusterStatus(context, flags.output).catch((error: unknown) => {
       printFailure(context, 'Error asking the cluster: ', error)
@@ -83,7 +83,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
 }
 
-async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
+async function printNotLoaded(context: EtcdClientState, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
   const { name } = argument
   if (unit === undefined)
     return printErrorLines(context, `Unit ${name} does not exist.`, await didYouMean(context, argument))
@@ -97,7 +97,12 @@ async function printNotLoaded(context: FleetContext, argument: UnitArgument, uni
   return exitCodes.failed
 }
 
-async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: string, port: number): Promise<number> {
+async function printStatusOn(
+  context: EtcdClientState,
+  unit: FleetUnit,
+  machineId: string,
+  port: number,
+): Promise<number> {
   const { io, host, fleet, signal } = context
   const { name } = unit
   const directory = await findSupervisorDir(context, machineId)

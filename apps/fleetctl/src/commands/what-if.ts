@@ -39,7 +39,7 @@ import {
   simulateMachineLosses,
 } from '@cluster/scheduler'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printHint, printLogLine, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -52,7 +52,7 @@ import {
 } from '../print/what-if-report.ts'
 
 type WhatIfRun = {
-  readonly context: FleetContext
+  readonly context: EtcdClientState
   readonly planner: Planner
   readonly snapshot: FleetSnapshot
   readonly question: WhatIfQuestion
@@ -114,7 +114,7 @@ export const command = defineFleetCommand({
 })
 
 /** Resolves the unit arguments of the simulated change: reads their files, or expands patterns to stored units. */
-async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
+async function withUnits(context: EtcdClientState, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
   if (!('units' in question)) return question
   if (question.kind === 'remove') {
     const { units, unmatched } = await resolveUnits(context, question.units, { templates: true })

@@ -16,7 +16,7 @@ import {
   statesForUnit,
   submissionErrorLines,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -66,7 +66,7 @@ export const command = defineFleetCommand({
   },
 })
 
-function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
+function printPlain({ io }: EtcdClientState, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
   for (const { machineId, fits, rule, text, line } of reasons) {
     const place = line === undefined ? '-' : formatFileLine(line)
     const cells = [machineLabel(machineId, machines, { full }), fits ? 'yes' : 'no', rule, text, place]

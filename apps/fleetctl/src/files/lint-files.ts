@@ -4,7 +4,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { open, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { quadletSuffix, quadletTypes } from '@cluster/fleet-ops'
-import { encodeText, type LintContext, type LintFile, systemSearchPath, unitTypes } from '@cluster/unit-file'
+import { encodeText, type LintFile, type LintTargetFacts, systemSearchPath, unitTypes } from '@cluster/unit-file'
 import { classifyFileError, unitFileBytesMax } from './local-files.ts'
 
 /** A path that cannot be linted, with the reason and the remedy. */
@@ -41,7 +41,7 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
 export async function createLintContext(
   files: readonly LintFile[],
   { thisMachine, systemdVersion }: { readonly thisMachine: boolean; readonly systemdVersion: number },
-): Promise<LintContext> {
+): Promise<LintTargetFacts> {
   const installed = thisMachine ? [...systemSearchPath.directories, '/lib/systemd/system'] : []
   const names = await namesIn([...files.map(({ path }) => dirname(path)), ...installed])
   const exists = (name: string): boolean => names.has(name) || names.has(name.replace(/@[^@]*(\.[a-z]+)$/, '@$1'))

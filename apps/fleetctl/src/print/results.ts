@@ -1,7 +1,7 @@
 /** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
 import { exitCodes, type Io, type OutputFormat, printJson } from '@cluster/cli'
 import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'
 
@@ -45,7 +45,7 @@ export function createUnitResultCollector(io: Io, form: OutputFormat): UnitResul
 
 /** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
 export async function printUnitsNotFound(
-  context: FleetContext,
+  context: EtcdClientState,
   results: UnitResultCollector,
   { units, unmatched }: ResolvedUnits,
   found: ReadonlyMap<string, unknown>,

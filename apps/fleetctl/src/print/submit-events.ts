@@ -3,23 +3,23 @@
 import { exitCodes, isInterruption } from '@cluster/cli'
 import {
   isTemplate,
+  type SubmitCommandName,
   type SubmitEvent,
   type SubmitOptions,
   type SubmittedUnit,
-  type SubmittingVerb,
   submissionErrorText,
   submissionNoticeText,
   submitUnits,
   suggestArgument,
 } from '@cluster/fleet-ops'
-import type { FleetContext } from '../context.ts'
+import type { EtcdClientState } from '../context.ts'
 import { describeFailure, printFailure, printHint, printLogLine, printStderr } from './messages.ts'
 import { runWithProgress } from './progress.ts'
 import type { UnitResultCollector } from './results.ts'
 
 /** Submits the units and prints the progress. @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
-  context: FleetContext,
+  context: EtcdClientState,
   results: UnitResultCollector,
   options: Omit<SubmitOptions, 'files'>,
 ): Promise<readonly SubmittedUnit[] | number> {
@@ -46,9 +46,9 @@ const errorPrefixes = {
 }
 
 async function printSubmitEvent(
-  context: FleetContext,
+  context: EtcdClientState,
   results: UnitResultCollector,
-  verb: SubmittingVerb,
+  verb: SubmitCommandName,
   event: SubmitEvent,
 ): Promise<void> {
   switch (event.kind) {

@@ -10,7 +10,7 @@ import {
   type StopEvent,
   stopUnits,
 } from '@cluster/fleet-ops'
-import type { Context, FleetContext } from '../context.ts'
+import type { Context, EtcdClientState } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printStderr } from '../print/messages.ts'
@@ -56,7 +56,7 @@ export const defineStopOrUnloadCommand = (verb: Verb, help: Pick<Command<Context
     },
   })
 
-function createStopPrinter(context: FleetContext, results: UnitResultCollector, verb: Verb, timeoutMs = 0) {
+function createStopPrinter(context: EtcdClientState, results: UnitResultCollector, verb: Verb, timeoutMs = 0) {
   const past = verb === 'stop' ? 'stopped' : 'unloaded'
   const labels = createMachineLabelCache(context)
   const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {

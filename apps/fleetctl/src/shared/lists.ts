@@ -22,7 +22,7 @@ import {
   parseUnitArguments,
 } from '@cluster/fleet-ops'
 import { nearestWords } from '@cluster/prelude'
-import type { Context, FleetContext } from '../context.ts'
+import type { Context, EtcdClientState } from '../context.ts'
 import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -42,9 +42,9 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
   printError = (context, error) => printFailure(context, 'Error retrieving list of units from repository: ', error),
   run,
   ...declaration
-}: CommandDeclaration<FleetContext, F> & {
+}: CommandDeclaration<EtcdClientState, F> & {
   readonly columns: ListColumns<never>
-  readonly printError?: (context: FleetContext, error: unknown) => number
+  readonly printError?: (context: EtcdClientState, error: unknown) => number
 }): Command<Context> =>
   defineFleetCommand<F>({
     ...declaration,
@@ -57,7 +57,7 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
         // The original fleetctl exits with 1 here. It has no `--watch`, so with that flag exit with 2 (usage error).
         return (watch ? printUsage : printErrorLines)(context, message)
       }
-      const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))
+      const list = (each: EtcdClientState) => run(each, invocation).catch((error: unknown) => printError(each, error))
       return await (watch ? (await import('../watched-list.ts')).watchList(list, context) : list(context))
     },
   })

@@ -2,7 +2,7 @@
 
 import { booleanFlag, type FlagValues, flagEnvVariableName, renderLines, repeatedFlag, stringFlag } from '@cluster/cli'
 import {
-  copyState,
+  copyStoreKeys,
   createKeyspace,
   defaultPrefix,
   finishMigration,
@@ -81,7 +81,7 @@ export const migrate = kvctlCommand({
     ].join('')
     const stores = `${same}${from} ${to}`
     if (flags.finish) return await finish(context, migration, flags.withoutMissing, stores)
-    const { entries, written, removed } = await (flags.switch ? switchStore : copyState)(migration, signal)
+    const { entries, written, removed } = await (flags.switch ? switchStore : copyStoreKeys)(migration, signal)
     const afterSwitch = [
       `daemons may be switched now, in any order: point fleetd and flanneld to ${to} and restart them`,
       'until all are switched units keep running where they are, and none is placed or moved',

@@ -13,10 +13,10 @@ import {
   planFirewallChanges,
 } from '@cluster/linux-net/state'
 import { describeOwnershipConflict } from '../kernel/kernel-reconciler.ts'
-import { acceptedPeers, type LeaseEvaluationContext, type PeerDecision } from '../peers/evaluate-lease.ts'
+import { acceptedPeers, type LocalNodeFacts, type PeerDecision } from '../peers/evaluate-lease.ts'
 
 export type OverlaySnapshot = {
-  readonly local: LeaseEvaluationContext
+  readonly local: LocalNodeFacts
   readonly decisions: readonly PeerDecision[]
   readonly ownership: Ownership
   /** The observed kernel state. */

@@ -7,7 +7,7 @@ import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { findStaleVxlanDevices, kernelObjectOwnership } from '../membership.ts'
-import { evaluateLease, extractLocalTopology, type LeaseEvaluationContext } from '../peers/evaluate-lease.ts'
+import { evaluateLease, extractLocalTopology, type LocalNodeFacts } from '../peers/evaluate-lease.ts'
 import { resolveLeaseConflicts } from '../peers/resolve-conflicts.ts'
 import { previousNetworkCidrs, shouldAdoptRoutes } from '../previous-run.ts'
 import { withDefaults } from '../settings.ts'
@@ -79,7 +79,7 @@ export async function observeOverlay(
   const published = isJsonObject(data) ? data['VtepMAC'] : undefined
   const existing = observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
   const mac = typeof published === 'string' ? published.toLowerCase() : existing
-  const local: LeaseEvaluationContext = { backend, network, ownKey, own, external, device, mac, devices }
+  const local: LocalNodeFacts = { backend, network, ownKey, own, external, device, mac, devices }
   const topology = extractLocalTopology(observed, local, storeAddresses?.() ?? [])
   const evaluated = [...leaseCache.leases.values()].flatMap((lease) => evaluateLease(lease, local, topology) ?? [])
   const decisions = resolveLeaseConflicts(evaluated)

@@ -15,10 +15,10 @@ import {
 } from '@cluster/linux-net/state'
 import { createTrigger, isClusterError } from '@cluster/prelude'
 import { Listeners } from '../listeners.ts'
-import type { NetworkContext } from '../membership.ts'
+import type { OverlayDeps } from '../membership.ts'
 import { filterStateByDiffScope, type IncrementalDiffScope } from './scope.ts'
 
-type KernelReconcilerOptions = NetworkContext & {
+type KernelReconcilerOptions = OverlayDeps & {
   readonly ownership: () => Ownership
   /**
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.

@@ -7,7 +7,7 @@ import { diff, emptyState, type Kernel, type NetworkState, type Ownership } from
 import type { Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { type JoinedNetworkContext, kernelObjectOwnership } from '../membership.ts'
+import { type JoinedOverlay, kernelObjectOwnership } from '../membership.ts'
 import { describeOwnershipConflict } from './kernel-reconciler.ts'
 
 /** A route metric that no overlay route uses. */
@@ -18,7 +18,7 @@ const unusedMetric = 4_000_000_156
  * @throws FlannelError `flannel/foreign-device`, `flannel/kernel-refused`
  */
 export async function prepareVxlanDevice(
-  membership: JoinedNetworkContext,
+  membership: JoinedOverlay,
   external: ExternalInterface,
   state: NetworkState,
   signal: AbortSignal,
@@ -56,7 +56,7 @@ export async function prepareVxlanDevice(
  * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
  * be this machine's own lease from before an address change.
  */
-function isMacClaimed({ view, backend }: JoinedNetworkContext, mac: string, { publicIp }: ExternalInterface): boolean {
+function isMacClaimed({ view, backend }: JoinedOverlay, mac: string, { publicIp }: ExternalInterface): boolean {
   const claims = [...view.leaseCache.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac

@@ -6,7 +6,7 @@
 
 import { routeProtocol } from '@cluster/linux-net/state'
 import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
-import type { NetworkContext } from '../membership.ts'
+import type { OverlayDeps } from '../membership.ts'
 
 /** The store's addresses are known only after a connection attempt, so wait before each check. */
 const lookApartMs = 3000
@@ -14,7 +14,7 @@ const lookApartMs = 3000
 /**
  * Periodically deletes overlay routes that cover etcd's address, until etcd has been read once or the signal aborts.
  */
-export async function removeRoutesBlockingEtcd(context: NetworkContext, signal: AbortSignal): Promise<void> {
+export async function removeRoutesBlockingEtcd(context: OverlayDeps, signal: AbortSignal): Promise<void> {
   const { kernel, view, storeAddresses = () => [], clock, events } = context
   let isTold = false
   for (;;) {

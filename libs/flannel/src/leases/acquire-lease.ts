@@ -18,7 +18,7 @@ import {
   type SubnetRequest,
 } from '@cluster/subnet'
 import { FlannelError, type FlannelErrorCode, throwIfProblem } from '../errors.ts'
-import type { NetworkContext } from '../membership.ts'
+import type { OverlayDeps } from '../membership.ts'
 import type { Keyspace } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 import { readStoredLease } from './stored-lease.ts'
@@ -38,7 +38,7 @@ export type HeldLease = {
   readonly ttlSeconds?: number | undefined
 }
 
-export type AcquireLeaseOptions = Pick<NetworkContext, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
+export type AcquireLeaseOptions = Pick<OverlayDeps, 'kv' | 'keyspace' | 'clock' | 'random' | 'events'> & {
   readonly applicant: SubnetRequest
   readonly attributes: LeaseAttributes
   /** How long to retry after losing races for a subnet. Backoff during a store outage does not count. */

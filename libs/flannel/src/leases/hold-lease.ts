@@ -17,7 +17,7 @@ import {
   renewalDelayMs,
   unsetIp4,
 } from '@cluster/subnet'
-import type { JoinedNetworkContext } from '../membership.ts'
+import type { JoinedOverlay } from '../membership.ts'
 import { acquireLease, type HeldLease, readMonotonicAndWallTime } from './acquire-lease.ts'
 
 const backoff = { initialMs: 1000, maxMs: 60_000 }
@@ -43,7 +43,7 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease) {
+export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) {
   const { kv, view, config, clock, random, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
@@ -206,7 +206,7 @@ const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
 /** The monotonic time of the next renewal; infinite for a reservation. */
-function nextRenewalMs({ settings, clock, random, events }: JoinedNetworkContext, lease: HeldLease): number {
+function nextRenewalMs({ settings, clock, random, events }: JoinedOverlay, lease: HeldLease): number {
   if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
   const nowMs = clock.monotonicMs()
   const endMs = leaseExpiryMs(lease.atMonotonicMs, lease.ttlSeconds)

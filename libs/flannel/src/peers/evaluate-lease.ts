@@ -57,7 +57,7 @@ export type PeerDecision =
     }
 
 /** The local facts that other machines' leases are checked against. */
-export type LeaseEvaluationContext = LocalNode & {
+export type LocalNodeFacts = LocalNode & {
   readonly backend: Backend
   /** The key of our own lease. */
   readonly ownKey: string
@@ -88,7 +88,7 @@ export type LocalTopology = {
 /** Extracts the local topology from the kernel state. Store addresses that are not IPv4 are ignored. */
 export function extractLocalTopology(
   state: NetworkState,
-  { network, devices }: Pick<LeaseEvaluationContext, 'network' | 'devices'>,
+  { network, devices }: Pick<LocalNodeFacts, 'network' | 'devices'>,
   storeAddresses: readonly string[],
 ): LocalTopology {
   const outside: { readonly net: Net4; readonly route: Route }[] = []
@@ -126,7 +126,7 @@ export function extractLocalTopology(
 /** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
 export function evaluateLease(
   lease: CachedLease,
-  local: LeaseEvaluationContext,
+  local: LocalNodeFacts,
   topology: LocalTopology,
 ): PeerDecision | undefined {
   if (lease.key === local.ownKey) return undefined
@@ -182,7 +182,7 @@ const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
  */
 export function findNetworkOverlap(
   state: NetworkState,
-  { network, external, devices }: Pick<LeaseEvaluationContext, 'network' | 'external' | 'devices'>,
+  { network, external, devices }: Pick<LocalNodeFacts, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],
 ): ProblemWithHint | undefined {
   const { connected, stores } = extractLocalTopology(state, { network, devices }, storeAddresses)

@@ -11,7 +11,7 @@ import {
   acceptedPeers,
   evaluateLease,
   extractLocalTopology,
-  type LeaseEvaluationContext,
+  type LocalNodeFacts,
   type LocalTopology,
   type PeerDecision,
 } from './evaluate-lease.ts'
@@ -20,7 +20,7 @@ import { resolveLeaseConflicts } from './resolve-conflicts.ts'
 export type PeerCache = ReturnType<typeof createPeerCache>
 
 export function createPeerCache(
-  { network, backend }: Pick<LeaseEvaluationContext, 'network' | 'backend'>,
+  { network, backend }: Pick<LocalNodeFacts, 'network' | 'backend'>,
   events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
 ) {
   let topology = extractLocalTopology(emptyState, { network, devices: new Set() }, [])
@@ -38,7 +38,7 @@ export function createPeerCache(
   }
 
   /** Validates the new and changed leases, and returns whether any cached result changed. */
-  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext): boolean {
+  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LocalNodeFacts): boolean {
     let changed = evaluated.size !== leases.size
     for (const [key, lease] of leases) {
       const before = evaluated.get(key)
@@ -95,7 +95,7 @@ export function createPeerCache(
     /** The machines that packets can be sent to; the same list as long as nothing changed. */
     peers: () => peers,
     /** Checks the leases that have changed. */
-    read(leases: ReadonlyMap<string, CachedLease>, local: LeaseEvaluationContext) {
+    read(leases: ReadonlyMap<string, CachedLease>, local: LocalNodeFacts) {
       if (!evaluateChanges(leases, local)) return
       const all: PeerDecision[] = []
       for (const { decision } of evaluated.values()) if (decision !== undefined) all.push(decision)

@@ -18,7 +18,7 @@ export type ClusterSnapshot = {
 }
 
 /** Builds a snapshot from the lists that the API returns. */
-export const createSnapshot = (
+export const toClusterSnapshot = (
   units: readonly FleetUnit[],
   machines: readonly ListedMachine[],
   states: readonly ListedUnitState[] = [],
@@ -36,7 +36,7 @@ const plannedMachine = ({ id, metadata, cordon }: ListedMachine): Machine => ({
 })
 
 /** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */
-export const toLegacySchedulerState = ({ state, units }: ClusterSnapshot): ClusterState => ({
+export const toFleet1SchedulerState = ({ state, units }: ClusterSnapshot): ClusterState => ({
   ...state,
   units: [...units.values()].map((unit) => plannedUnit(unit, 'fleet')),
 })

@@ -2,7 +2,7 @@
 
 import type { FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { type ClusterSnapshot, createSnapshot } from './cluster-snapshot.ts'
+import { type ClusterSnapshot, toClusterSnapshot } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
 /** A {@link ClusterSnapshot} with the API's full records of machines and unit states. */
@@ -18,7 +18,7 @@ export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Pr
     fleet.listStates({}, signal),
     fleet.listMachines(signal),
   ])
-  return { ...createSnapshot(units, machines, states), states, machines: machinesById(machines) }
+  return { ...toClusterSnapshot(units, machines, states), states, machines: machinesById(machines) }
 }
 
 /** Lists the machines that are up, by ID. @throws FleetApiError */

@@ -15,7 +15,7 @@ import {
   remedyText,
 } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
-import { type ClusterSnapshot, toLegacySchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { type ClusterSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { createUnitSourceLookup, createVerdictLineLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
@@ -55,7 +55,7 @@ export function explainStoredUnit(
   const { name } = unit
   const sources = createUnitSourceLookup(snapshot, new Map([[name, source]]))
   if (told === 'unsupported') {
-    const state = toLegacySchedulerState(snapshot)
+    const state = toFleet1SchedulerState(snapshot)
     const here = explain(state, name, { policy: fleetPolicy })
     const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
     const reasons = listPlacementReasons(here, sources)

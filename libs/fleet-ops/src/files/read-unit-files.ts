@@ -2,13 +2,13 @@
 
 import { hasFleetUnitType } from '@cluster/unit-file'
 import {
-  candidatePaths,
   type FileReadResult,
   type FoundDropIn,
   isGlobPattern,
   type UnitArgument,
   type UnitFiles,
   unitAndTemplatePaths,
+  unitArgumentPaths,
 } from './unit-argument.ts'
 
 /** Reads local unit files. fleetctl implements it with the file system; see {@link createMemoryFileReader}. */
@@ -36,8 +36,10 @@ export const createMemoryFileReader = (texts: ReadonlyMap<string, string>): Unit
 
 /** Reads every file that `planSubmission` may need: the unit files, their templates and their drop-ins. */
 export async function readUnitFiles(files: UnitFileReader, units: readonly UnitArgument[]): Promise<UnitFiles> {
-  const places = units.flatMap(candidatePaths)
-  const paths = units.flatMap((unit) => candidatePaths(unit).flatMap((path) => unitAndTemplatePaths(path, unit.name)))
+  const places = units.flatMap(unitArgumentPaths)
+  const paths = units.flatMap((unit) =>
+    unitArgumentPaths(unit).flatMap((path) => unitAndTemplatePaths(path, unit.name)),
+  )
   const readAll = async <Read>(from: readonly string[], read: (path: string) => Promise<Read>) =>
     new Map(await Promise.all([...new Set(from)].map(async (path) => [path, await read(path)] as const)))
   const [texts, dropIns] = await Promise.all([readAll(paths, files.read), readAll(places, files.dropIns)])

@@ -35,7 +35,7 @@ export type UnitFiles = {
 }
 
 /** All paths that the arguments gave for this unit. */
-export const candidatePaths = ({ path, otherPaths }: UnitArgument): readonly string[] => [path, ...otherPaths]
+export const unitArgumentPaths = ({ path, otherPaths }: UnitArgument): readonly string[] => [path, ...otherPaths]
 
 /** The path of `file` in the folder that `path` is in. */
 export const siblingPath = (path: string, file: string): string => path.slice(0, path.lastIndexOf('/') + 1) + file

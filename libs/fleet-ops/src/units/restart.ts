@@ -2,7 +2,7 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
-import type { Operation, RestartEvent } from '../events.ts'
+import type { OperationEvents, RestartEvent } from '../events.ts'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { type StartingUnit, type StartWaitOptions as Wait, waitForStart } from '../wait/wait-for-start.ts'
 import { findUnitStates } from './lookup.ts'
@@ -22,7 +22,7 @@ export async function* restartUnits(
   context: OpsContext,
   units: readonly FleetUnit[],
   { timeoutMs, onlyIfRunning, sourceOf = storedUnitSource }: RestartOptions = {},
-): Operation<RestartEvent> {
+): OperationEvents<RestartEvent> {
   const wait = { targetState: 'launched', timeoutMs } as const
   let hasFailed = false
   for (const [index, stored] of units.entries()) {
@@ -45,21 +45,21 @@ export async function* restartUnits(
   return !hasFailed
 }
 
-async function* startLoaded(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
+async function* startLoaded(context: OpsContext, unit: StartingUnit, wait: Wait): OperationEvents<RestartEvent> {
   yield { kind: 'starting-loaded', unit: unit.name }
   await context.fleet.setTargetState(unit.name, 'launched', context.signal)
   yield { kind: 'restart-requested', unit: unit.name }
   return yield* waitForStart(context, [unit], wait)
 }
 
-async function* restartScheduled(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
+async function* restartScheduled(context: OpsContext, unit: StartingUnit, wait: Wait): OperationEvents<RestartEvent> {
   const starting = yield* relaunch(context, unit, { kind: 'restart' }, wait.timeoutMs)
   yield { kind: 'restart-requested', unit: unit.name }
   return starting !== undefined && (yield* waitForStart(context, [starting], wait))
 }
 
 /** One machine at a time, so that the unit is never down on all of them. */
-async function* restartGlobal(context: OpsContext, unit: StartingUnit, wait: Wait): Operation<RestartEvent> {
+async function* restartGlobal(context: OpsContext, unit: StartingUnit, wait: Wait): OperationEvents<RestartEvent> {
   const { name, statesBefore } = unit
   if (statesBefore.some((state) => state.report === undefined)) {
     yield { kind: 'global-restart-unsupported', unit: name }

@@ -1,7 +1,7 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
 import { catchUnsupportedRoute, type FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import type { Operation, StartEvent } from '../events.ts'
+import type { OperationEvents, StartEvent } from '../events.ts'
 import { isUnitRunning } from '../wait/unit-status.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
 import { relaunch } from './relaunch.ts'
@@ -26,7 +26,7 @@ export async function* activateUnits(
   context: OpsContext,
   submitted: readonly SubmittedUnit[],
   options: ActivateOptions,
-): Operation<StartEvent> {
+): OperationEvents<StartEvent> {
   const { verb, noBlock = false, timeoutMs } = options
   let hasFailed = submitted.some(({ isRefused }) => isRefused)
   const units: StartingUnit[] = []

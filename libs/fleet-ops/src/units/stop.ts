@@ -7,7 +7,7 @@ import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import { isGlobal } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'
-import type { Operation, StopEvent } from '../events.ts'
+import type { OperationEvents, StopEvent } from '../events.ts'
 import { createThrottledExplainer, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
 import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
 import { isActive, type UnitStatus } from '../wait/unit-status.ts'
@@ -32,7 +32,7 @@ export async function* stopUnits(
   context: OpsContext,
   units: readonly FleetUnit[],
   options: StopOptions,
-): Operation<StopEvent> {
+): OperationEvents<StopEvent> {
   const stopping: StoppingUnit[] = []
   let hasFailed = false
   for (const unit of units) {
@@ -120,7 +120,7 @@ async function* waitForStop(
   context: OpsContext,
   units: readonly StoppingUnit[],
   { verb, timeoutMs }: StopOptions,
-): Operation<StopEvent> {
+): OperationEvents<StopEvent> {
   const names = units.map(({ name }) => name)
   const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'unknown'>()
   const checkerOf = (expected: StoppingUnit) => {

@@ -19,7 +19,6 @@ import {
   unrecognizedFleetKeys,
 } from '@cluster/unit-file'
 import {
-  candidatePaths,
   type FileReadResult,
   type FoundDropIn,
   isTemplate,
@@ -27,14 +26,15 @@ import {
   templateNameOfInstance,
   type UnitArgument,
   type UnitFiles,
+  unitArgumentPaths,
 } from '../files/unit-argument.ts'
 import type { FileLine } from '../files/unit-source.ts'
 
 /** The commands that can submit units. */
-export type SubmittingVerb = 'submit' | 'load' | 'start'
+export type SubmitCommandName = 'submit' | 'load' | 'start'
 
 export type SubmissionInput = {
-  readonly verb: SubmittingVerb
+  readonly verb: SubmitCommandName
   /** Whether a unit whose file differs is replaced. */
   readonly replace: boolean
   readonly units: readonly UnitArgument[]
@@ -92,7 +92,7 @@ export type SubmissionPlan = {
 }
 
 /** For each command, the target states in which it may replace a stored unit. */
-const replaceable: Readonly<Record<SubmittingVerb, readonly TargetState[]>> = {
+const replaceable: Readonly<Record<SubmitCommandName, readonly TargetState[]>> = {
   submit: ['inactive'],
   load: ['inactive', 'loaded'],
   start: ['inactive', 'loaded', 'launched'],
@@ -104,7 +104,7 @@ const replaceable: Readonly<Record<SubmittingVerb, readonly TargetState[]>> = {
 export function templatesToFetch({ units, remote, files, replace }: Omit<SubmissionInput, 'verb'>): readonly string[] {
   const templates = units
     .filter(({ name }) => replace || !remote.has(name))
-    .filter((unit) => candidatePaths(unit).every((path) => isAbsent(files.files.get(path))))
+    .filter((unit) => unitArgumentPaths(unit).every((path) => isAbsent(files.files.get(path))))
     .map(({ name }) => templateNameOfInstance(name))
   return [...new Set(templates.filter((template) => template !== undefined))]
 }
@@ -128,7 +128,7 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
 function choosePath(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, SubmissionError> {
   if (unit.otherPaths.length === 0) return ok(unit)
   const texts = new Map<string, string>()
-  for (const path of candidatePaths(unit)) {
+  for (const path of unitArgumentPaths(unit)) {
     const source = localSource(files, { ...unit, path })
     if (source.kind !== 'found' || source.origin !== 'file') continue
     const text = source.hash ?? path

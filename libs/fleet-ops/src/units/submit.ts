@@ -11,7 +11,7 @@ import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } 
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits, resolveUnits } from './lookup.ts'
-import { planSubmission, type SubmissionStep, type SubmittingVerb, templatesToFetch } from './submission.ts'
+import { planSubmission, type SubmissionStep, type SubmitCommandName, templatesToFetch } from './submission.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
 export type SubmittedUnit = StartingUnit & {
@@ -25,7 +25,7 @@ export type SubmittedUnit = StartingUnit & {
 
 export type SubmitOptions = {
   /** Decides the target state: `inactive`, `loaded` or `launched`. */
-  readonly verb: SubmittingVerb
+  readonly verb: SubmitCommandName
   /** Unit names, paths of unit files, or glob patterns. */
   readonly args: readonly string[]
   readonly files: UnitFileReader
@@ -105,7 +105,7 @@ const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.un
 
 async function* send(
   { fleet, signal }: OpsContext,
-  verb: SubmittingVerb,
+  verb: SubmitCommandName,
   { units, files, states }: Observed,
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
@@ -148,7 +148,7 @@ async function* send(
 }
 
 /** `load` does not stop a unit that is launched, and `submit` never changes a target state. */
-const needsRetarget = ({ targetState }: FleetUnit, verb: SubmittingVerb): boolean =>
+const needsRetarget = ({ targetState }: FleetUnit, verb: SubmitCommandName): boolean =>
   verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateByVerb[verb]
 
 /** fleetd runs the same check as `planSubmission`, so drop the kinds of warnings that were already yielded as notices. */

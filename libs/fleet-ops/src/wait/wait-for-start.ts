@@ -4,7 +4,7 @@ import type { FleetUnitState, PlacementExplanation } from '@cluster/fleet-api/br
 import type { UnitOption } from '@cluster/unit-file'
 import { readSnapshot } from '../cluster/read-snapshot.ts'
 import type { OpsContext } from '../context.ts'
-import type { MachineStartResult, Operation, StartEvent } from '../events.ts'
+import type { MachineStartResult, OperationEvents, StartEvent } from '../events.ts'
 import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
 import {
@@ -52,7 +52,7 @@ export async function* waitForStart(
   context: OpsContext,
   units: readonly StartingUnit[],
   options: StartWaitOptions,
-): Operation<StartEvent> {
+): OperationEvents<StartEvent> {
   const together = units.map(({ name }) => name)
   const checkerOf = (unit: StartingUnit): Checker =>
     (unit.isGlobal ? checkGlobal : checkScheduled)(context, unit, { ...options, together })

@@ -13,7 +13,7 @@ import { isTriggerUnit } from './unit-dependencies.ts'
 
 type ReloadTask = Extract<MachineTask, { readonly kind: 'reload' }>
 
-export type ExecuteOptions = {
+export type RunUnitStepsOptions = {
   readonly units: UnitManager
   /** Returns the unit file to write for a load. */
   readonly content: (unit: string) => LoadableUnit | undefined
@@ -31,9 +31,9 @@ const callsAtOnce = 8
 const unloadTimeoutMs = 500
 
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
-export async function executeSteps(
+export async function runUnitSteps(
   steps: readonly AgentStep[],
-  { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: ExecuteOptions,
+  { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: RunUnitStepsOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
   const skipped = new Set<string>()
   const triggersFirst = triggersThenOthers(steps).flat()

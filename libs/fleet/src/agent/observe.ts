@@ -40,7 +40,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     }
     if (startJob.kind !== 'queued' || runtime.job?.result === 'running') continue
     if (wasTriggerStartRefused(name, runtime)) {
-      const target = hashAndStateKey(view, name)
+      const target = unitHashAndTarget(view, name)
       managed.dispatch(name, { type: 'start-job-refused', target, nowMs, jitter: random.next() })
     } else managed.dispatch(name, { type: 'start-job-ended' })
   }
@@ -50,7 +50,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     const after = managed.dispatch(name, {
       type: 'observed',
       runtime: runtimes.get(name),
-      target: hashAndStateKey(view, name),
+      target: unitHashAndTarget(view, name),
       placement:
         stored === undefined ? 'destroyed' : isScheduledHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
       hasOrders: view.orders.has(name),
@@ -61,7 +61,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
 }
 
 /** The unit's hash and target state as one key. Failures and back-offs end when it changes. */
-export function hashAndStateKey({ units }: ClusterView, unit: string): string {
+export function unitHashAndTarget({ units }: ClusterView, unit: string): string {
   const { hash, targetState } = units.get(unit) ?? {}
   return `${hash} ${targetState}`
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import {
-  type LastPublished,
+  type LastPublishedState,
   nextAllowedChangeAtMs,
   planStatePublishing,
   rateLimitAfterChange,
@@ -59,7 +59,7 @@ describe('what is published', () => {
   ])('with a TTL of %i s is refreshed after %i ms', (ttl, ms) => expect(ttlRefreshAfterMs(ttl)).toBe(ms))
 
   it('of a unit that changes all the time is five changes at once, then one a second', () => {
-    let last: LastPublished = {}
+    let last: LastPublishedState = {}
     const at: number[] = []
     for (let nowMs = 0; nowMs < 4000; nowMs += 100) {
       if (nextAllowedChangeAtMs(last) > nowMs) continue

@@ -17,7 +17,7 @@ export type StatePublishTask =
   | { readonly kind: 'stop-heartbeat'; readonly unit: string }
 
 /** What the publisher last wrote for a unit, and when. */
-export type LastPublished = {
+export type LastPublishedState = {
   readonly state?: { readonly value: UnitState; readonly atMs: number } | undefined
   readonly heartbeatAtMs?: number | undefined
   /** When the publisher first saw the unit stopped while its heartbeat was still published. */
@@ -38,11 +38,11 @@ const changeEveryMs = 1000
 const changesAtOnce = 5
 
 /** When the next change of a unit's state may be published. */
-export const nextAllowedChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublished): number =>
+export const nextAllowedChangeAtMs = ({ busyUntilMs = Number.NEGATIVE_INFINITY }: LastPublishedState): number =>
   busyUntilMs - (changesAtOnce - 1) * changeEveryMs
 
 /** Charges one published state change to the unit's rate limiter, and returns the new `busyUntilMs`. */
-export const rateLimitAfterChange = ({ busyUntilMs }: LastPublished, nowMs: number): number =>
+export const rateLimitAfterChange = ({ busyUntilMs }: LastPublishedState, nowMs: number): number =>
   Math.max(busyUntilMs ?? nowMs, nowMs) + changeEveryMs
 
 export type StatePublishInput = {
@@ -52,7 +52,7 @@ export type StatePublishInput = {
   readonly undecided: ReadonlySet<string>
   /** Units that were started and not stopped since. */
   readonly launched: ReadonlySet<string>
-  readonly published: ReadonlyMap<string, LastPublished>
+  readonly published: ReadonlyMap<string, LastPublishedState>
   readonly nowMs: number
   /** Keys older than this are refreshed. */
   readonly refreshMs: number

@@ -12,7 +12,7 @@ import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
   isSameState,
-  type LastPublished,
+  type LastPublishedState,
   nextAllowedChangeAtMs,
   planStatePublishing,
   rateLimitAfterChange,
@@ -40,7 +40,7 @@ export function createUnitStatePublisher(
   const trigger = createTrigger(clock)
   const refreshMs = ttlRefreshAfterMs(stateTtlSeconds)
   const report = createUnitStateReporter(here, createLogTails(units, clock, trigger.notify))
-  const published = new Map<string, LastPublished>()
+  const published = new Map<string, LastPublishedState>()
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()
 
@@ -72,9 +72,9 @@ export function createUnitStatePublisher(
   /** Makes one registry write for a unit, and returns the update to the record of what was last published. */
   const execute = async (
     task: StatePublishTask,
-    last: LastPublished,
+    last: LastPublishedState,
     signal: AbortSignal,
-  ): Promise<LastPublished | undefined> => {
+  ): Promise<LastPublishedState | undefined> => {
     const { unit } = task
     const nowMs = clock.monotonicMs()
     switch (task.kind) {
@@ -184,7 +184,7 @@ const textOfEnd = (end: UnitCompletionRecord | undefined): string =>
   end === undefined ? '' : encodeCompletionRecord(end)
 
 /** When a unit may need its next write without any event: a refresh, a delayed stop, or a rate-limited change. */
-function nextWriteAtMs(last: LastPublished, nowMs: number, refreshMs: number): number {
+function nextWriteAtMs(last: LastPublishedState, nowMs: number, refreshMs: number): number {
   const refreshAtMs = Math.min(last.state?.atMs ?? nowMs, last.heartbeatAtMs ?? nowMs) + refreshMs
   const stopAtMs = (last.stoppedAtMs ?? Number.POSITIVE_INFINITY) + stopReportDelayMs
   const changeAtMs = nextAllowedChangeAtMs(last)

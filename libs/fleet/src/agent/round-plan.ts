@@ -10,7 +10,7 @@ import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
 import type { AtMostOneClaims } from './claims.ts'
-import { installTargetsOf, pulledInUnits } from './unit-dependencies.ts'
+import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
 type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
@@ -44,7 +44,7 @@ export type AgentRoundInput = {
 /** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
 export const awaitingMachineOfReason = 'comes-along'
 
-/** Returns this round's steps, and the unit starts that are postponed. `executeSteps` sorts the steps into phases. */
+/** Returns this round's steps, and the unit starts that are postponed. `runUnitSteps` sorts the steps into phases. */
 export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   const { tasks, orders, runtimes, view } = input
   const held = new Map<string, UnitFailureReason>()
@@ -177,7 +177,7 @@ function followersOf({ view, wanted, ownId }: AgentRoundInput): ReadonlySet<stri
 function startedAlong({ units }: ClusterView, here: readonly string[]): (unit: string) => ReadonlySet<string> {
   const enabledFor = new SetMultimap<string, string>()
   for (const name of here) {
-    for (const puller of installTargetsOf(name, units.get(name)?.options ?? [])) enabledFor.add(puller, name)
+    for (const puller of installWantedBy(name, units.get(name)?.options ?? [])) enabledFor.add(puller, name)
   }
   return (unit) => {
     const found = new Set([unit])

@@ -10,11 +10,11 @@ import { match, P } from 'ts-pattern'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysByUnit } from './back-off.ts'
-import { executeSteps } from './execute.ts'
+import { runUnitSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
-import { hashAndStateKey } from './observe.ts'
+import { unitHashAndTarget } from './observe.ts'
 import { type AgentStep, isStartOrRestart } from './round-plan.ts'
-import { backOffKeyOf, type UnitEvent } from './unit-fsm.ts'
+import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache' | 'checkpointer' | 'events'> & {
   readonly managed: ManagedUnits
@@ -58,7 +58,7 @@ export function createStepRunner(options: StepRunnerOptions) {
   const backOffUnit = (step: AgentStep, error: unknown, view: ClusterView, nowMs: number): BackOff | undefined => {
     const { unit } = step
     const reason = diagnoseError(unit, view.units.get(unit)?.text ?? '', error)
-    const target = hashAndStateKey(view, unit)
+    const target = unitHashAndTarget(view, unit)
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
   }
 
@@ -66,7 +66,11 @@ export function createStepRunner(options: StepRunnerOptions) {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysByUnit(steps, {
       remainingMs: (step) =>
-        backOffRemainingMs(managed.get(step.unit).backOff, backOffKeyOf(step, hashAndStateKey(view, step.unit)), nowMs),
+        backOffRemainingMs(
+          managed.get(step.unit).backOff,
+          stepBackOffKey(step, unitHashAndTarget(view, step.unit)),
+          nowMs,
+        ),
       reloadRemainingMs: isReloadPending ? backOffRemainingMs(reloadBackOff, 'reload', nowMs) : 0,
     })
     let retryInMs = Math.min(...delays.values())
@@ -84,7 +88,7 @@ export function createStepRunner(options: StepRunnerOptions) {
       await checkpointer.flushed()
     }
     for (const [unit] of starts) managed.dispatch(unit, { type: 'starting' })
-    const outcome = await executeSteps(ready, {
+    const outcome = await runUnitSteps(ready, {
       units,
       content: (unit) => view.units.get(unit),
       onDone(step) {

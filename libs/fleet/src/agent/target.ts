@@ -11,7 +11,7 @@ import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { wasTriggerStartRefused } from './unit-dependencies.ts'
-import { type Lifecycle, type ManagedUnit, unitFileHashAtLaunch, unitFileHashOnDisk } from './unit-fsm.ts'
+import { type ManagedUnit, type UnitLifecycle, unitFileHashAtLaunch, unitFileHashOnDisk } from './unit-fsm.ts'
 
 export type LocalMachineIdentity = {
   readonly id: string
@@ -49,7 +49,7 @@ export function lifecycleOfAdoptedUnit(
   runtime: UnitRuntimeState,
   { launched, starting }: Pick<Checkpoint, 'launched' | 'starting'>,
   hasEnded: boolean,
-): Lifecycle {
+): UnitLifecycle {
   const launchedHash = launched[unit]
   const hash = runtime.hash ?? launchedHash
   // If fleetd crashed during the start, only a unit that is not inactive proves that systemd received it.
@@ -80,7 +80,7 @@ export function currentUnitsFromSystemd(
   })
 }
 
-const agentStates: Readonly<Record<Lifecycle['kind'], AgentUnitState>> = {
+const agentStates: Readonly<Record<UnitLifecycle['kind'], AgentUnitState>> = {
   absent: 'inactive',
   unlinked: 'inactive',
   loaded: 'loaded',

@@ -34,7 +34,7 @@ export const requiredUnits = (name: string, options: readonly UnitOption[]): rea
   withTriggered(name, options, ['Requires', 'Requisite', 'BindsTo', 'PartOf'])
 
 /** The units that pull this one in through its `[Install]` section, which the agent enables at load. */
-export const installTargetsOf = (name: string, options: readonly UnitOption[]): readonly string[] =>
+export const installWantedBy = (name: string, options: readonly UnitOption[]): readonly string[] =>
   unitsIn(name, options, 'Install', ['WantedBy', 'RequiredBy', 'UpheldBy'])
 
 const withTriggered = (name: string, options: readonly UnitOption[], keys: readonly string[]): readonly string[] =>

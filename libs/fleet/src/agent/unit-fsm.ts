@@ -16,7 +16,7 @@ import { type BackOff, backOffAfterFailure } from './back-off.ts'
 import { type AgentStep, awaitingMachineOfReason, isStartOrRestart, type PendingUnitCommand } from './round-plan.ts'
 
 /** How far the agent has brought the unit. `hash` is the hash of the file on disk, as last read or written. */
-export type Lifecycle =
+export type UnitLifecycle =
   | { readonly kind: 'absent' }
   /** The file exists but systemd does not find it: the agent crashed in the middle of a load. */
   | { readonly kind: 'unlinked'; readonly hash: string | undefined }
@@ -44,9 +44,9 @@ export type StepFailure = Pick<AgentUnitReport, 'job'> & {
   readonly invocation: string | undefined
 }
 
-/** The state of one unit. Wherever a `target` appears, it is a value of `hashAndStateKey`. */
+/** The state of one unit. Wherever a `target` appears, it is a value of `unitHashAndTarget`. */
 export type ManagedUnit = {
-  readonly lifecycle: Lifecycle
+  readonly lifecycle: UnitLifecycle
   readonly activity: AgentUnitActivity
   readonly startJob: StartJob
   readonly failure?: StepFailure | undefined
@@ -81,7 +81,7 @@ type StepFailed = Retry & { readonly type: 'step-failed'; readonly step: AgentSt
 /** The events of a unit's state machine. `order` is the ID of a one-time start, stop or restart command. */
 export type UnitEvent =
   // Observations of systemd and the registry.
-  | { readonly type: 'adopted'; readonly lifecycle: Lifecycle }
+  | { readonly type: 'adopted'; readonly lifecycle: UnitLifecycle }
   | Observed
   | { readonly type: 'start-job-ended' }
   | (Retry & { readonly type: 'start-job-refused' })
@@ -109,7 +109,7 @@ export type UnitEvent =
   | { readonly type: 'slow-unload-ended' }
   | StepFailed
 
-const absent: Lifecycle = { kind: 'absent' }
+const absent: UnitLifecycle = { kind: 'absent' }
 const idle: AgentUnitActivity = { kind: 'idle' }
 const noJob: StartJob = { kind: 'none' }
 
@@ -189,15 +189,18 @@ export const unitFileHashAtLaunch = ({ lifecycle }: ManagedUnit): string | undef
   lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
 
 /** The key under which a step's failures are counted. Unloads have their own, so failed starts delay none. */
-export const backOffKeyOf = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
+export const stepBackOffKey = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 
 const leave = (unit: ManagedUnit, activity: AgentUnitActivity['kind']): ManagedUnit =>
   unit.activity.kind === activity ? { ...unit, activity: idle } : unit
 
-const afterLoad = (before: Lifecycle, { hash, hasEndedElsewhere }: Extract<UnitEvent, { type: 'loaded' }>): Lifecycle =>
+const afterLoad = (
+  before: UnitLifecycle,
+  { hash, hasEndedElsewhere }: Extract<UnitEvent, { type: 'loaded' }>,
+): UnitLifecycle =>
   match({ before, hash, hasEndedElsewhere })
-    .returnType<Lifecycle>()
+    .returnType<UnitLifecycle>()
     // A service that ended on another machine is loaded but not run again.
     .with({ hasEndedElsewhere: true, hash: P.string }, (load) => ({ kind: 'launched', hash, launchedHash: load.hash }))
     // New text for a running unit: `launchedHash` now differs, so the planner restarts it.
@@ -245,7 +248,7 @@ function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
     step.kind === 'load' ? undefined : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
   const failure = { reason, job, target, invocation: unit.invocation }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
-  const backOff = backOffAfterFailure(unit.backOff, backOffKeyOf(step, target), nowMs, jitter)
+  const backOff = backOffAfterFailure(unit.backOff, stepBackOffKey(step, target), nowMs, jitter)
   return { ...unit, failure, backOff, takenOrder: step.order ?? unit.takenOrder }
 }
 

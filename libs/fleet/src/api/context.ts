@@ -56,7 +56,7 @@ export type ApiContext = {
 export type AccessCheck = (access: FleetAccess) => ErrorReply | undefined
 
 /** One request, after the router has checked the route's right and decoded its input. */
-export type RouteCall<Input = unknown> = {
+export type RouteRequest<Input = unknown> = {
   /** `{name}` of the path; `''` if the path has none. */
   readonly name: string
   /** The decoded query or body. */
@@ -79,5 +79,5 @@ export type RouteResult<Name extends RouteName> =
 
 export type RouteHandler<Name extends RouteName> = (
   context: ApiContext,
-  call: RouteCall<HandlerInput<Routes[Name]>>,
+  call: RouteRequest<HandlerInput<Routes[Name]>>,
 ) => RouteResult<Name> | Promise<RouteResult<Name>>

@@ -4,13 +4,13 @@ import { isClusterError } from '@cluster/prelude'
 import { logLinesMax } from '../remote-logs.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { lookUpUnit, noSuchUnit } from './units.ts'
+import { lookUpUnit, unitNotFoundReply } from './units.ts'
 
 export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, { name, input, signal, guard }) => {
   if (logs === undefined) return errorReply(404, '')
   const { lines = 10, afterMs, machineId } = input
   const stored = await lookUpUnit(registry, name, signal)
-  if (stored === undefined) return noSuchUnit()
+  if (stored === undefined) return unitNotFoundReply()
   const own = stored.units.get(name)?.machine
   const reportingMachines = [...(stored.states.get(name)?.keys() ?? [])].sort()
   const machine = machineId ?? own ?? reportingMachines[0]

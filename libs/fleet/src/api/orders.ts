@@ -9,7 +9,7 @@ import type { Registry } from '../registry/registry.ts'
 import { isCommandTimePlausible } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
-import { lookUpUnit, noSuchUnit, requireReadableUnit } from './units.ts'
+import { lookUpUnit, requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 /** Limit on compare-and-swap attempts, when other clients start, stop or restart the same unit concurrently. */
 const attemptsMax = 10
@@ -21,7 +21,7 @@ export const postUnitCommand: RouteHandler<'order'> = async (
   noteChange(input.kind)
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await lookUpUnit(registry, name, signal)
-    if (stored === undefined) return noSuchUnit()
+    if (stored === undefined) return unitNotFoundReply()
     const unit = requireReadableUnit(stored, name)
     const objection = await whyUndeliverable(input, unit, stored, registry, signal)
     if (objection !== undefined) return errorReply(409, objection)

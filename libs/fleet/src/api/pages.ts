@@ -7,7 +7,7 @@ import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { brakeWarningHeader } from './brake.ts'
-import type { ApiContext, RouteCall } from './context.ts'
+import type { ApiContext, RouteRequest } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 
 /**
@@ -18,7 +18,7 @@ import { customReply, type ErrorReply, errorReply } from './reply.ts'
  */
 export async function pagedReply<Item, Listed>(
   { readView, tokenLimit }: Pick<ApiContext, 'readView' | 'tokenLimit'>,
-  { request, signal }: RouteCall,
+  { request, signal }: RouteRequest,
   list: (view: ClusterView) => readonly Item[],
   convert: (item: Item, view: ClusterView) => Listed,
 ) {

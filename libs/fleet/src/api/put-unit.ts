@@ -7,7 +7,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
 import { checkUnit, renderUnitProblem } from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
-import type { ApiContext, RouteCall, RouteHandler } from './context.ts'
+import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 import {
   checkContentType,
@@ -47,7 +47,7 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
 
 async function writeUnit(
   context: ApiContext,
-  call: RouteCall,
+  call: RouteRequest,
   { options, targetState: stateText }: UnitRequest,
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
@@ -92,7 +92,11 @@ async function writeUnit(
 /**
  * Warns of `MachineOf=` cycles, whose units can never be placed. The request is not refused: each unit is valid alone.
  */
-async function cycleWarnings({ readView }: ApiContext, { name, signal }: RouteCall, text: string): Promise<string[]> {
+async function cycleWarnings(
+  { readView }: ApiContext,
+  { name, signal }: RouteRequest,
+  text: string,
+): Promise<string[]> {
   if (!text.includes('MachineOf')) return []
   const view = await readView(1, signal)
   const unit = view.units.get(name)

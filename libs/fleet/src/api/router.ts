@@ -24,7 +24,7 @@ import {
   isAccessDenied,
   principalName,
 } from './access.ts'
-import type { AccessCheck, ApiContext, RouteCall } from './context.ts'
+import type { AccessCheck, ApiContext, RouteRequest } from './context.ts'
 import { normalizeFieldCase } from './fold-fields.ts'
 import { handlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
@@ -50,7 +50,7 @@ const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess |
 type Entry = {
   readonly route: Route
   readonly pattern: RegExp
-  readonly handler: (context: ApiContext, call: RouteCall) => unknown
+  readonly handler: (context: ApiContext, call: RouteRequest) => unknown
 }
 
 const table = Object.entries<Route>(routes).map(
@@ -127,7 +127,7 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
 }
 
 /** Decodes the input, calls the handler and encodes its reply. Never rejects. */
-async function handle(context: ApiContext, { route, handler }: Entry, call: Omit<RouteCall, 'input'>) {
+async function handle(context: ApiContext, { route, handler }: Entry, call: Omit<RouteRequest, 'input'>) {
   try {
     const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
     const input = name.ok ? await decodeInput(route, call.request) : name

@@ -5,8 +5,8 @@ import { byteLength, parseFleetName } from '@cluster/unit-file'
 import { FleetError } from '../errors.ts'
 import {
   type ClusterView,
-  currentStateOf,
   type RegistryUnit,
+  unitCurrentState,
   unitStatesOnLiveMachines,
 } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -14,7 +14,7 @@ import type { AccessCheck, RouteHandler } from './context.ts'
 import { pagedReply, sortedValues } from './pages.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
-export const noSuchUnit = (): ErrorReply => errorReply(404, 'unit does not exist')
+export const unitNotFoundReply = (): ErrorReply => errorReply(404, 'unit does not exist')
 
 /**
  * The agent reports a stopped unit as launched for one more second (`stopReportDelayMs`), which the original fleetctl needs.
@@ -24,7 +24,7 @@ function stateFor(query: URLSearchParams | undefined, view: ClusterView, unit: R
   const { activeState, report } =
     unitStatesOnLiveMachines(view, unit.name).find(({ machine }) => machine === unit.machine) ?? {}
   const isStopped = unit.targetState === 'loaded' && activeState === 'inactive' && report?.job?.kind === 'stop'
-  return isStopped && query?.has('alt') !== true ? 'loaded' : currentStateOf(view, unit)
+  return isStopped && query?.has('alt') !== true ? 'loaded' : unitCurrentState(view, unit)
 }
 
 /** Converts a registry unit to the API's. A global unit has no machine, and a current state only in lists (trap 13). */
@@ -56,14 +56,14 @@ export const lookUpUnit = async (registry: Registry, name: string, signal: Abort
 
 export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, request, signal }) => {
   const stored = await lookUpUnit(registry, name, signal)
-  if (stored === undefined) return noSuchUnit()
+  if (stored === undefined) return unitNotFoundReply()
   return toFleetUnit(stored, requireReadableUnit(stored, name), 'single', request.query)
 }
 
 /** Also destroys an unreadable unit, since there may be no other way to remove it. */
 export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard }) => {
   const stored = await lookUpUnit(registry, name, signal)
-  if (stored === undefined) return noSuchUnit()
+  if (stored === undefined) return unitNotFoundReply()
   const refusal = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
   if (refusal !== undefined) return refusal
   await registry.api.destroyUnit(name, signal)

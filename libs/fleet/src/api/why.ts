@@ -6,7 +6,7 @@ import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '..
 import type { UnitState } from '../registry/codec.ts'
 import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
-import { noSuchUnit } from './units.ts'
+import { unitNotFoundReply } from './units.ts'
 
 /** Explains a unit's placement, with a verdict for every machine, computed from the current view. */
 export const explainPlacement: RouteHandler<'why'> = async (context, { name, signal }) => {
@@ -16,7 +16,7 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, sig
     const lines = [`${name}: cannot be used, ${bad.problem}`, 'submit it again, or destroy it']
     return { unit: name, situation: 'unreadable', summary: lines, lines, machines: [] }
   }
-  if (!view.units.has(name)) return noSuchUnit()
+  if (!view.units.has(name)) return unitNotFoundReply()
   const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, { policy: context.policy }))
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]

@@ -8,7 +8,7 @@
 import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 
-export type BrakeInput = {
+export type BrakeTrackerInput = {
   readonly view: ClusterView
   readonly nowMs: number
   /** Machines that still have units and whose loss is confirmed. */
@@ -81,7 +81,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
     takeOver(view: ClusterView): void {
       held = new Set([...held, ...(view.brake?.lostMachines ?? [])])
     },
-    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }: BrakeInput): BrakeVerdict {
+    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }: BrakeTrackerInput): BrakeVerdict {
       gone = new Set(lost.filter((id) => gone.has(id)))
       held = new Set([...held].filter((id) => !view.machines.has(id) && unitsOn.has(id)))
       const before = held

@@ -3,7 +3,7 @@ import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ChangedUnitsAndMachines } from '../registry/view-reader.ts'
 
-export function createChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>) {
+export function createRegistryChangeBuffer(observed: Pick<ObservedCluster, 'onChange'>) {
   /** `undefined` until the first `take`; nothing is collected before. */
   let touched: { readonly units: Set<string>; readonly machines: Set<string> } | undefined
   observed.onChange(({ units, machines }) => {

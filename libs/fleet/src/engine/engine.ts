@@ -16,7 +16,7 @@ import { keyWakesWatcher } from '../registry/keys.ts'
 import { runYielding } from '../yielding.ts'
 import { createBrakeReporter } from './brake-reporter.ts'
 import { createBrakeTracker } from './brake-tracker.ts'
-import { createChangeBuffer } from './change-buffer.ts'
+import { createRegistryChangeBuffer } from './change-buffer.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
 import { createIncrementalPlan, type PlacedUnitCounts } from './incremental-plan.ts'
 import { createLeaderElection } from './leader-election.ts'
@@ -34,7 +34,7 @@ export function createEngine(context: ControllerContext): Controller {
   observed.onChange(({ keys, resync }) => {
     if (resync || keys.some((key) => keyWakesWatcher(key, 'engine'))) trigger.notify()
   })
-  const changeBuffer = createChangeBuffer(observed)
+  const changeBuffer = createRegistryChangeBuffer(observed)
   const election = createLeaderElection(context)
   const garbageCollector = createGarbageCollector({ textGraceMs, leftoverGraceMs })
   const held = createIncrementalPlan(policy)

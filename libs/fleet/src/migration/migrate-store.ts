@@ -43,7 +43,7 @@ const passesMax = 10
  * @throws FleetError `fleet/store-in-use` if the target has machines, or keys that are not from an earlier copy
  * @throws FleetError `fleet/migration-failed`; errors of both stores
  */
-export async function copyState(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<CopyResult> {
+export async function copyStoreKeys(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<CopyResult> {
   await claimTarget(migration, signal)
   let [written, removed] = [0, 0]
   for (let pass = 0; pass < passesMax; pass++) {
@@ -69,17 +69,17 @@ export async function copyState(migration: StoreMigrationOptions, signal?: Abort
 /**
  * Pauses the engines in both stores and makes the final copy. The daemons can then be switched one by one. On failure
  * the old store's engines are resumed, or the error explains how to do that.
- * @throws as `copyState`
+ * @throws as `copyStoreKeys`
  */
 export async function switchStore(migration: StoreMigrationOptions, signal?: AbortSignal): Promise<CopyResult> {
   const { from, keyspace } = migration
   // Copy most keys while the engines still run, to keep the pause short.
-  await copyState(migration, signal)
+  await copyStoreKeys(migration, signal)
   const before = await from.get(keyspace.engineVersion, signal)
   try {
     await from.put(keyspace.engineVersion, heldVersion, { signal })
     await engineStandsDown(migration, signal)
-    return await copyState(migration, signal)
+    return await copyStoreKeys(migration, signal)
   } catch (error) {
     // If an earlier switch has paused the engines, leave them paused: some daemons may already use the new store.
     const isReleased = before?.value !== heldVersion && (await release(from, keyspace).catch(() => false))

@@ -1,6 +1,6 @@
 import { toRevision } from '@cluster/kv'
 import { describe, expect, it } from 'vitest'
-import { currentStateOf, toSchedulerState, unitStatesOnLiveMachines } from './cluster-view.ts'
+import { toSchedulerState, unitCurrentState, unitStatesOnLiveMachines } from './cluster-view.ts'
 import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from './codec.ts'
 import { createKeyspace } from './keyspace.ts'
 import { createClusterViewReader } from './view-reader.ts'
@@ -43,7 +43,7 @@ describe('a view', () => {
   ])('with %j has the unit %s', (values, expected) => {
     const view = viewOf({ ...unit, 'machines/m1/object': machine, ...values })
     const found = view.units.get('a.service')
-    expect(found && currentStateOf(view, found)).toBe(expected)
+    expect(found && unitCurrentState(view, found)).toBe(expected)
   })
 
   it('ignores the states of a lost machine, and of a unit that could not be loaded', () => {
@@ -63,7 +63,7 @@ describe('a view', () => {
     })
     for (const view of [lost, failed]) {
       const found = view.units.get('a.service')
-      expect(found && currentStateOf(view, found)).toBe('inactive')
+      expect(found && unitCurrentState(view, found)).toBe('inactive')
     }
   })
 

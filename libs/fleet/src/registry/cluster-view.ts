@@ -18,7 +18,7 @@ import {
   type UnitCompletionRecord,
   type UnitState,
 } from './codec.ts'
-import type { DecodedRecords } from './keys.ts'
+import type { DecodedValuesByKind } from './keys.ts'
 
 /** The scheduler's `Unit`, with its text and its other keys from the registry. */
 export type RegistryUnit = Unit & {
@@ -82,7 +82,7 @@ export type ClusterView = {
   /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
   /** The decoded values of simple registry keys: those that `keys.ts` declares with `isRecord`. */
-  readonly records: DecodedRecords
+  readonly records: DecodedValuesByKind
   readonly problems: readonly InvalidRegistryKey[]
 }
 
@@ -127,7 +127,7 @@ export const unitStatesOnLiveMachines = ({ states, machines }: StatesView, unit:
  * The unit's `currentState`, as fleet computes it. `launched` means that its machine publishes a heartbeat and a state
  * for it, not that systemd calls it active. A unit that failed to load is `inactive`.
  */
-export function currentStateOf(view: StatesView, unit: RegistryUnit): TargetState {
+export function unitCurrentState(view: StatesView, unit: RegistryUnit): TargetState {
   const state = unitStatesOnLiveMachines(view, unit.name).find(({ machine }) => machine === unit.machine)
   if (state === undefined) return 'inactive'
   if (unit.heartbeat === unit.machine) return 'launched'

@@ -2,7 +2,7 @@
 
 import type { Kv, Precondition } from '@cluster/kv'
 import { compileKeyTemplate, type PathArgs } from './key-path.ts'
-import { type Codec, type KeyValueOf, type KeyWriterRole, keyDeclarations, type RegistryKeys } from './keys.ts'
+import { type Codec, type DecodedKeyValue, type KeyWriterRole, keyDeclarations, type RegistryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 
 type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
@@ -11,7 +11,7 @@ type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 export type KeyClient<Writer extends KeyWriterRole> = {
   readonly [Name in keyof RegistryKeys as Writer extends RegistryKeys[Name]['writers'][number] ? Name : never]: (
     ...args: PathArgs<RegistryKeys[Name]['path']>
-  ) => KeyHandle<KeyValueOf<Name>>
+  ) => KeyHandle<DecodedKeyValue<Name>>
 }
 
 /** Creates typed accessors for the registry keys that one part of fleetd (API, engine or agent) may write. */

@@ -256,16 +256,16 @@ export const registryDirectories = {
 export type RegistryKeys = typeof registryKeys
 
 /** The decoded value of a kind of key. */
-export type KeyValueOf<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
+export type DecodedKeyValue<Name extends keyof RegistryKeys> = Parameters<RegistryKeys[Name]['codec']['encode']>[0]
 
 /**
  * For each `isRecord` kind, its values by the names in their path, joined with `/`. A path without placeholders has its value
  * under `''`. A value that cannot be decoded is left out, and listed in `ClusterView.problems`.
  */
-export type DecodedRecords = {
+export type DecodedValuesByKind = {
   readonly [Name in keyof RegistryKeys as RegistryKeys[Name] extends { readonly isRecord: true }
     ? Name
-    : never]: ReadonlyMap<string, KeyValueOf<Name>>
+    : never]: ReadonlyMap<string, DecodedKeyValue<Name>>
 }
 
 /** The entries of the table, without their literal types. */

@@ -10,7 +10,7 @@ import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { sanitizeLine } from './stored-value.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
 
-export type MachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
+export type ParsedMachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
 
 export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const objects = new Map<string, MachineObject>()
@@ -33,7 +33,7 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
 
   return {
     /** Applies the current entry of a key; `undefined` means deleted. */
-    take(meaning: MachineKey, entry: KvEntry | undefined): void {
+    take(meaning: ParsedMachineKey, entry: KvEntry | undefined): void {
       const { kind, machine } = meaning
       stale.add(machine)
       if (kind === 'machine') {

@@ -1,7 +1,7 @@
 /** Decodes the simple registry keys, which `keys.ts` marks with `isRecord`, using only their declared codecs. */
 
 import type { KvEntry } from '@cluster/kv'
-import { type DecodedRecords, keyDeclarations } from './keys.ts'
+import { type DecodedValuesByKind, keyDeclarations } from './keys.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap } from './snapshot-map.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
@@ -18,7 +18,7 @@ export function createSimpleKeyDecoder({ usable }: InvalidKeyTracker) {
       table.values.set(Object.values(params).join('/'), entry && usable(entry, table.codec.decode))
     },
     // The cast is safe: each table holds the values that its key's declared codec has decoded.
-    snapshot: (): DecodedRecords =>
-      Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as DecodedRecords,
+    snapshot: (): DecodedValuesByKind =>
+      Object.fromEntries(tables.map(({ name, values }) => [name, values.snapshot()])) as DecodedValuesByKind,
   }
 }

@@ -9,7 +9,7 @@ import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
 
-export type StateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
+export type ParsedUnitStateKey = Extract<ParsedKey, { readonly kind: 'unit-state' | 'order' }>
 
 export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const byMachine = new Map<string, Map<string, UnitState>>()
@@ -45,7 +45,7 @@ export function createUnitStateKeyDecoder({ report, usable }: InvalidKeyTracker)
 
   return {
     /** Applies the current entry of a key; `undefined` means deleted. */
-    take(meaning: StateKey, entry: KvEntry | undefined): void {
+    take(meaning: ParsedUnitStateKey, entry: KvEntry | undefined): void {
       if (meaning.kind === 'order') takeOrder(meaning.unit, meaning.machine, entry)
       else takeState(meaning.unit, meaning.machine, entry)
     },

@@ -19,7 +19,7 @@ const leftoverKinds = ['heartbeat', 'target', 'target-state', 'ended', 'came-fro
 type JobKind = 'job-object' | (typeof leftoverKinds)[number]
 type Job = Map<JobKind, KvEntry>
 
-export type UnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' }>
+export type ParsedUnitKey = Extract<ParsedKey, { readonly kind: JobKind | 'unit-text' }>
 
 type ParsedText = { readonly text: string; readonly options: readonly UnitOption[] }
 
@@ -122,7 +122,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
 
   return {
     /** Applies the current entry of a key; `undefined` means deleted. */
-    take(meaning: UnitKey, entry: KvEntry | undefined) {
+    take(meaning: ParsedUnitKey, entry: KvEntry | undefined) {
       if (meaning.kind !== 'unit-text') return takeJobPart(meaning.unit, meaning.kind, entry)
       const { hash } = meaning
       if (entry === undefined) texts.delete(hash)

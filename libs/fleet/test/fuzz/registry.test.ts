@@ -2,7 +2,7 @@ import { toRevision } from '@cluster/kv'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { currentStateOf, toSchedulerState } from '../../src/registry/cluster-view.ts'
+import { toSchedulerState, unitCurrentState } from '../../src/registry/cluster-view.ts'
 import {
   encodeCompletionRecord,
   encodeJobObject,
@@ -79,7 +79,7 @@ fuzz(import.meta.url, {
     const view = createClusterViewReader(keyspace).read(entries.values(), toRevision(lines.length + 1))
     const state = toSchedulerState(view)
     planCluster(state, defaultPolicy)
-    for (const unit of view.units.values()) currentStateOf(view, unit)
+    for (const unit of view.units.values()) unitCurrentState(view, unit)
     // What people are shown has no control characters, whoever wrote it.
     const shown = [...view.machines.values()].flatMap(({ publicIp, version, effectiveMetadata }) => [
       publicIp,

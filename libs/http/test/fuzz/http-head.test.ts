@@ -1,6 +1,6 @@
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { findHeaderValue, parseHeaderBlock, parseRequestLine, validateRequestHead } from '../../src/parse-head.ts'
+import { findHeaderValue, parseHeaderLines, parseRequestLine, validateRequestHead } from '../../src/parse-head.ts'
 
 const head = (...lines: readonly string[]): string => `${lines.join('\r\n')}\r\n\r\n`
 
@@ -32,7 +32,7 @@ fuzz(import.meta.url, {
     const end = text.indexOf('\r\n\r\n', lineEnd)
     if (lineEnd === -1 || end === -1) return 'no head'
     const line = parseRequestLine(text, 0, lineEnd)
-    const block = parseHeaderBlock(text.slice(lineEnd + 2, end + 4))
+    const block = parseHeaderLines(text.slice(lineEnd + 2, end + 4))
     if (line.kind === 'refusal') return line.reason
     if (block.kind === 'refusal') return block.reason
     const refusal = validateRequestHead(line, block)

@@ -8,7 +8,7 @@ import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcdError, requestRejectedError } from './failure.ts'
 import { parseErrorMessage, responseToV2ApiError } from './json.ts'
 import type { Requester, V2RequestOptions, V2Response } from './requester.ts'
-import { encodeFields, type FormFields, keyRequestPath, type V2Value } from './target.ts'
+import { encodeFields, type FormFields, keyRequestPath, type TextOrBytes } from './target.ts'
 
 export type V2Event = {
   readonly action: string
@@ -51,10 +51,10 @@ export type V2WatchOptions = V2AbortOptions & {
 
 export type V2Keys = {
   readonly get: (key: string, options?: V2GetOptions) => Promise<V2Event>
-  readonly set: (key: string, value: V2Value, options?: V2SetOptions) => Promise<V2Event>
+  readonly set: (key: string, value: TextOrBytes, options?: V2SetOptions) => Promise<V2Event>
   readonly createInOrder: (
     directory: string,
-    value: V2Value,
+    value: TextOrBytes,
     options?: V2AbortOptions & { readonly ttlSeconds?: bigint | number },
   ) => Promise<V2Event>
   readonly delete: (key: string, options?: V2DeleteOptions) => Promise<V2Event>
@@ -136,7 +136,7 @@ const conditionsOf = ({ prevValue, prevIndex = 0 }: V2Conditions) => ({
 })
 
 /** The parameters of a query or form by name. Those that are `undefined` are not sent. */
-type FormValues = Readonly<Record<string, V2Value | boolean | number | bigint | undefined>>
+type FormValues = Readonly<Record<string, TextOrBytes | boolean | number | bigint | undefined>>
 
 const fieldsOf = (parameters: FormValues): FormFields =>
   Object.entries(parameters).flatMap(([name, value]) =>

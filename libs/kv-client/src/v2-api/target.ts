@@ -16,18 +16,18 @@ const inQuery = alphabetOf('')
 inQuery[0x20] = 0x2b // A query encodes a space as `+`.
 
 /** A value may be text or, where it came from a file, any bytes. */
-export type V2Value = string | Uint8Array
+export type TextOrBytes = string | Uint8Array
 
 /** Percent-encodes a URL path. */
 export const escapePath = (path: string): string => escapeBytes(path, inPath)
 
 /** One name or value of a query or form; a space is `+`. */
-export const escapeQuery = (value: V2Value): string => escapeBytes(value, inQuery)
+export const escapeQuery = (value: TextOrBytes): string => escapeBytes(value, inQuery)
 
 const hexDigits = Buffer.from('0123456789ABCDEF')
 
 /** A single pass over the bytes, because a value may be megabytes long. */
-function escapeBytes(value: V2Value, alphabet: Alphabet): string {
+function escapeBytes(value: TextOrBytes, alphabet: Alphabet): string {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value
   const escaped = Buffer.allocUnsafe(3 * bytes.length)
   let end = 0
@@ -45,7 +45,7 @@ function escapeBytes(value: V2Value, alphabet: Alphabet): string {
   return escaped.toString('latin1', 0, end)
 }
 
-export type FormFields = readonly (readonly [name: string, value: V2Value])[]
+export type FormFields = readonly (readonly [name: string, value: TextOrBytes])[]
 
 /** Fields of a query or form, sorted by name. */
 export const encodeFields = (fields: FormFields): string =>

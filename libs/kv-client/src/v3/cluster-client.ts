@@ -5,7 +5,7 @@
 
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
 import { getOrCreate, isClusterError } from '@cluster/prelude'
-import type { ClientContext } from '../connect-options.ts'
+import type { EtcdClientState } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { abortedError } from '../errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
@@ -30,7 +30,7 @@ const keepAliveMs = 6000
 export type ClusterClient = ReturnType<typeof createClusterClient>
 
 /** Creates the gRPC clients of a cluster's members on demand. Dispose of the result to close them. */
-export function createClusterClient(context: ClientContext) {
+export function createClusterClient(context: EtcdClientState) {
   const { endpoints, username, password, requestTimeoutMs, clock, random, log } = context
   const clients = new Map<Endpoint, GrpcClient>()
   let token: Promise<string | undefined> | undefined

@@ -1,5 +1,5 @@
 /** Connects to an etcd by its v3 API. */
-import { createClientContext, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
+import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from '../connect-options.ts'
 import { createClusterClient } from './cluster-client.ts'
 import { createEtcd3Kv } from './etcd3.ts'
 
@@ -16,7 +16,7 @@ export type Etcd3ConnectOptions = Omit<EtcdConnectOptions, 'probeMs'>
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
 export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
-  const context = createClientContext(options)
+  const context = createEtcdClientState(options)
   const members = createClusterClient(context)
   return {
     ...createEtcd3Kv(members, context),

@@ -22,7 +22,7 @@ import {
   validateWatchArguments,
 } from '@cluster/kv'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import type { ClientContext } from '../connect-options.ts'
+import type { EtcdClientState } from '../connect-options.ts'
 import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import type { ClusterClient } from './cluster-client.ts'
@@ -42,7 +42,7 @@ const directoriesMax = 100
 type RangeResult = { readonly revision: Revision; readonly clusterId: bigint | undefined; readonly found: KeyValue[] }
 
 /** Creates a `Kv` on the members of one cluster. */
-export function createEtcd3Kv(members: ClusterClient, context: ClientContext): Kv {
+export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState): Kv {
   const { clock, random, root } = context
   const leases = createLeases(members, clock, random)
   const base = root === '/' ? '' : root

@@ -6,7 +6,7 @@
 import { GrpcError } from '@cluster/grpc'
 import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { jitteredBackoffMs } from '@cluster/prelude'
-import type { ClientContext } from '../connect-options.ts'
+import type { EtcdClientState } from '../connect-options.ts'
 import type { Endpoint } from '../endpoints.ts'
 import { watchRetryPolicy } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
@@ -14,7 +14,7 @@ import type { ClusterClient } from './cluster-client.ts'
 import type { LeaseId, Leases } from './leases.ts'
 import { type Event, range, type WatchResponse, watch } from './messages.ts'
 
-type WatchOptions = Omit<ClientContext, 'members'> & {
+type WatchOptions = Omit<EtcdClientState, 'members'> & {
   readonly members: ClusterClient
   readonly leases: Leases
   /** The watched range is [first, end). */

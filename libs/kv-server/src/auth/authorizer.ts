@@ -1,7 +1,7 @@
 /**
  * Authorizes requests: checks their credentials against the users and roles in the store (docs/rules/etcd-v2.md §4.2).
  */
-import { decide, etcdV2Rules, type Principal, parseAuthorization, principalOf, type User } from '@cluster/auth'
+import { decide, etcdV2Rules, type Principal, parseAuthorization, type User, userToPrincipal } from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { AuthorizationResult, Authorizer, RequiredAccess } from '../http/api-ports.ts'
@@ -59,7 +59,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
       // A changed record is a new object, so comparing by identity detects changes.
       if (login !== undefined && login.header === header && records.userOf(login.name) === login.user) {
         store.countRead(true)
-        return settle(permissionOf(principalOf(login.user), access))
+        return settle(permissionOf(userToPrincipal(login.user), access))
       }
       const credentials = parseAuthorization(header)
       switch (credentials.kind) {
@@ -75,7 +75,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
             const user = finding === 'right' ? unchanged(name, asked) : undefined
             if (user !== undefined) logins.set(peer, { header, name, user })
             const why = asked === undefined ? `there is no user ${name}` : `wrong password for user ${name}`
-            settle(permissionOf(user === undefined ? { kind: 'stranger', why } : principalOf(user), access))
+            settle(permissionOf(user === undefined ? { kind: 'stranger', why } : userToPrincipal(user), access))
           })
         }
         default:
@@ -91,7 +91,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
         if (!records.isEnabled) return true
         const user = before === undefined ? undefined : unchanged(name, before)
         if (user === undefined && !isGuest) return false
-        const principal: Principal = user === undefined ? { kind: 'guest' } : principalOf(user)
+        const principal: Principal = user === undefined ? { kind: 'guest' } : userToPrincipal(user)
         return decide(principal, access, uncountedRules).kind === 'allow'
       }
     },

@@ -16,7 +16,7 @@ export type ClientAccessFilter = (
   client: Pick<Exchange, 'peer' | 'method'>,
 ) => ((request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined) | undefined
 
-export const createValueLookup =
+export const createKeyValueReader =
   (store: Store) =>
   (key: ByteString): ByteString | undefined =>
     store.valueOf(`/1${key}`)

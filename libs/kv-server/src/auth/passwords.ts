@@ -29,7 +29,7 @@ export interface PasswordHasher {
 export type PasswordCheckResult = 'right' | 'wrong' | 'unchecked'
 
 /** The client that sent a password. Its address is read only if the password has to be hashed. */
-export type PasswordSender = Pick<Exchange, 'peer'>
+export type LoginClient = Pick<Exchange, 'peer'>
 
 export interface PasswordChecker {
   /**
@@ -41,7 +41,7 @@ export interface PasswordChecker {
     user: ByteString,
     password: ByteString,
     hash: string | undefined,
-    source: PasswordSender,
+    source: LoginClient,
     settle: (finding: PasswordCheckResult) => void,
   ): void
 }

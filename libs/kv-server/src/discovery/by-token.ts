@@ -5,7 +5,7 @@
 import { getHeader, type HttpClient, readText } from '@cluster/http'
 import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 import { KvServerError } from '../errors.ts'
-import { memberIdOf } from '../membership.ts'
+import { deriveMemberId } from '../membership.ts'
 
 export type TokenDiscoveryOptions = {
   /** The URL of the discovery directory. */
@@ -81,7 +81,7 @@ export async function discoverByToken(options: TokenDiscoveryOptions): Promise<T
 }
 
 const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Registration => ({
-  id: memberIdOf(peerUrls.map(byteStringOf), { clusterToken }),
+  id: deriveMemberId(peerUrls.map(byteStringOf), { clusterToken }),
   value: peerUrls.map((url) => `${name}=${url}`).join(),
 })
 

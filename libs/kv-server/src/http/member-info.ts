@@ -2,7 +2,7 @@
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'
-import { clusterVersionOf, readMembers } from '../membership.ts'
+import { readClusterVersion, readMembers } from '../membership.ts'
 import type { Replica } from '../replica/replica.ts'
 import { respondJson, respondText } from './plain-answers.ts'
 
@@ -11,7 +11,7 @@ export const etcdVersion = '2.3.8'
 
 /** `/version`: the versions of this server and of the cluster. */
 export function respondVersion(exchange: Exchange, { store }: Replica, serverVersion: string): void {
-  const cluster = clusterVersionOf(store) ?? 'not_decided'
+  const cluster = readClusterVersion(store) ?? 'not_decided'
   respondJson(exchange, 200, `{"etcdserver":"${escapeGoJson(serverVersion)}","etcdcluster":"${escapeGoJson(cluster)}"}`)
 }
 

@@ -3,7 +3,7 @@
  * log. Log, consensus and threads are behind it.
  */
 import type { Command, Store, StoreCommandResult } from '@cluster/kv-store/v2'
-import type { ReplicaPort, Settled as SettledWith } from '@cluster/replica/parts'
+import type { ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/parts'
 
 /** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */
 export type ProposalResult = SettledWith<StoreCommandResult>

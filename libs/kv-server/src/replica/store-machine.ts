@@ -1,7 +1,7 @@
 /** The store as the state machine of a replica: how commands become bytes, and which of them need disk space. */
 import {
   type Command,
-  createRestore,
+  createSnapshotRestorer,
   decodeCommand,
   encodeCommand,
   encodedSizeMax,
@@ -32,7 +32,7 @@ export function createStoreStateMachine(store: Store, options: StoreOptions): St
     snapshot: () => eachPart(() => store.snapshot()),
     content: { version: snapshotVersion, parts: () => eachPart(() => store.content()) },
     restore: async (parts) => {
-      const restore = createRestore(options)
+      const restore = createSnapshotRestorer(options)
       for await (const part of parts) restore.add(part)
       store.skipTo(restore.finish())
       clockOffsetMs = readClockOffsetMs(store)

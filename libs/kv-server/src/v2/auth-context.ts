@@ -17,14 +17,14 @@ import { proposeAndWait } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { AuthApiResponse } from './auth-answer.ts'
 
-export type AuthContext = ReturnType<typeof createAuthContext>
+export type AuthHandlerDeps = ReturnType<typeof createAuthContext>
 
 /** One request of the auth API. `name` is the user or role in the path; `query` as sent; `body` as bytes. */
 export type AuthRequest = { readonly name: ByteString; readonly query: string; readonly body: ByteString }
 
 /** The handlers of one path of the auth API, by HTTP method. */
 export type AuthResource = Readonly<
-  Record<string, (context: AuthContext, request: AuthRequest) => Promise<AuthApiResponse>>
+  Record<string, (context: AuthHandlerDeps, request: AuthRequest) => Promise<AuthApiResponse>>
 >
 
 export function createAuthContext(replica: Replica, records: AuthRecords, hasher: PasswordHasher) {

@@ -8,7 +8,7 @@ import {
   emptyAuthResponse,
   internalErrorResponse,
 } from './auth-answer.ts'
-import type { AuthContext, AuthResource } from './auth-context.ts'
+import type { AuthHandlerDeps, AuthResource } from './auth-context.ts'
 
 /** GET shows whether auth is enabled, PUT enables it, and DELETE disables it. */
 export const authEnableResource: AuthResource = {
@@ -18,12 +18,12 @@ export const authEnableResource: AuthResource = {
 }
 
 /** etcd reads the flag twice before a change. The same reads are counted here, so that the stats match. */
-function isEnabledBeforeChange({ counted }: AuthContext): boolean {
+function isEnabledBeforeChange({ counted }: AuthHandlerDeps): boolean {
   void counted.isEnabled
   return counted.isEnabled
 }
 
-async function enable(context: AuthContext): Promise<AuthApiResponse> {
+async function enable(context: AuthHandlerDeps): Promise<AuthApiResponse> {
   if (isEnabledBeforeChange(context)) return authErrorResponse(409, 'already enabled')
   if ((await context.readUser(rootUserName)) === undefined) {
     return authErrorResponse(409, 'No root user available, please create one')
@@ -36,7 +36,7 @@ async function enable(context: AuthContext): Promise<AuthApiResponse> {
   return outcome.kind !== 'refused' ? emptyAuthResponse : internalErrorResponse
 }
 
-async function disable(context: AuthContext): Promise<AuthApiResponse> {
+async function disable(context: AuthHandlerDeps): Promise<AuthApiResponse> {
   if (!isEnabledBeforeChange(context)) return authErrorResponse(409, 'already disabled')
   const outcome = await context.update(authEnabledKey, 'false')
   return outcome.kind !== 'refused' ? emptyAuthResponse : internalErrorResponse

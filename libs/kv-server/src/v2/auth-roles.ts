@@ -11,12 +11,12 @@ import {
   internalErrorResponse,
   invalidJsonResponse,
 } from './auth-answer.ts'
-import { type AuthContext, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
+import { type AuthHandlerDeps, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
 
 export const roleListResource: AuthResource = { GET: listRoles }
 export const roleResource: AuthResource = { GET: showRole, PUT: putRole, DELETE: deleteRole }
 
-async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
+async function listRoles({ counted }: AuthHandlerDeps, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.roleNames()
   if (isMalformedQueryString(query)) return internalErrorResponse
   const roles: ByteString[] = []
@@ -28,12 +28,12 @@ async function listRoles({ counted }: AuthContext, { query }: AuthRequest): Prom
   return authJsonResponse(200, `{"roles":[${roles.join()}]}`)
 }
 
-async function showRole({ counted }: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
+async function showRole({ counted }: AuthHandlerDeps, { name }: AuthRequest): Promise<AuthApiResponse> {
   const role = counted.roleOf(name)
   return role === undefined ? notFound(name) : authJsonResponse(200, renderRole(role))
 }
 
-async function putRole(context: AuthContext, { name, body }: AuthRequest): Promise<AuthApiResponse> {
+async function putRole(context: AuthHandlerDeps, { name, body }: AuthRequest): Promise<AuthApiResponse> {
   const role = parseRole(body)
   if (role === undefined) return invalidJsonResponse
   if (role.name !== name) return httpErrorResponse(400, 'Role JSON name does not match the name in the URL')
@@ -45,14 +45,14 @@ async function putRole(context: AuthContext, { name, body }: AuthRequest): Promi
   return changeRole(context, role)
 }
 
-async function createRole(context: AuthContext, role: Role): Promise<AuthApiResponse> {
+async function createRole(context: AuthHandlerDeps, role: Role): Promise<AuthApiResponse> {
   if (role.name === rootUserName) return isRootRole
   const outcome = await context.create(rolePath(role.name), renderRole(role))
   if (outcome.kind !== 'refused') return authJsonResponse(201, renderRole(role))
   return outcome.code === 105 ? authErrorResponse(409, `Role ${role.name} already exists.`) : internalErrorResponse
 }
 
-async function changeRole(context: AuthContext, change: Role): Promise<AuthApiResponse> {
+async function changeRole(context: AuthHandlerDeps, change: Role): Promise<AuthApiResponse> {
   const { name } = change
   if (name === rootUserName) return isRootRole
   const role = await context.readRole(name)
@@ -74,7 +74,7 @@ function refuseChange(refusal: RoleUpdateError): AuthApiResponse {
   }
 }
 
-async function deleteRole(context: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
+async function deleteRole(context: AuthHandlerDeps, { name }: AuthRequest): Promise<AuthApiResponse> {
   if (name === rootUserName) return isRootRole
   const outcome = await context.delete(rolePath(name))
   return outcome.kind !== 'refused' ? emptyAuthResponse : authErrorResponse(404, `Role ${name} doesn't exist.`)

@@ -18,13 +18,13 @@ import {
   internalErrorResponse,
   invalidJsonResponse,
 } from './auth-answer.ts'
-import { type AuthContext, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
+import { type AuthHandlerDeps, type AuthRequest, type AuthResource, isMalformedQueryString } from './auth-context.ts'
 
 export const userListResource: AuthResource = { GET: listUsers }
 export const userResource: AuthResource = { GET: showUser, PUT: putUser, DELETE: deleteUser }
 
 /** Roles that do not exist are left out. */
-async function listUsers({ counted }: AuthContext, { query }: AuthRequest): Promise<AuthApiResponse> {
+async function listUsers({ counted }: AuthHandlerDeps, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.userNames()
   if (isMalformedQueryString(query)) return internalErrorResponse
   const users: ByteString[] = []
@@ -38,7 +38,7 @@ async function listUsers({ counted }: AuthContext, { query }: AuthRequest): Prom
 }
 
 /** Fails at the first of the user's roles that does not exist. */
-async function showUser({ counted }: AuthContext, { name, query }: AuthRequest): Promise<AuthApiResponse> {
+async function showUser({ counted }: AuthHandlerDeps, { name, query }: AuthRequest): Promise<AuthApiResponse> {
   const user = counted.userOf(name)
   if (user === undefined) return notFound(name)
   if (isMalformedQueryString(query)) return internalErrorResponse
@@ -51,7 +51,7 @@ async function showUser({ counted }: AuthContext, { name, query }: AuthRequest):
   return authJsonResponse(200, renderUserWithRoles(user.name, roles))
 }
 
-async function putUser(context: AuthContext, { name, body }: AuthRequest): Promise<AuthApiResponse> {
+async function putUser(context: AuthHandlerDeps, { name, body }: AuthRequest): Promise<AuthApiResponse> {
   const fields = parseUserFields(body)
   if (fields === undefined) return invalidJsonResponse
   if (fields.user !== name) return httpErrorResponse(400, 'User JSON name does not match the name in the URL')
@@ -67,7 +67,7 @@ async function putUser(context: AuthContext, { name, body }: AuthRequest): Promi
   return existing === undefined ? createUser(context, fields, 201) : changeUser(context, fields)
 }
 
-async function createUser(context: AuthContext, fields: UserFields, status: number): Promise<AuthApiResponse> {
+async function createUser(context: AuthHandlerDeps, fields: UserFields, status: number): Promise<AuthApiResponse> {
   const { user: name, password } = fields
   if (password === '') return authErrorResponse(400, `Cannot create user ${name} with an empty password`)
   const passwordHash = await context.hasher.hash(password)
@@ -77,7 +77,7 @@ async function createUser(context: AuthContext, fields: UserFields, status: numb
   return outcome.code === 105 ? authErrorResponse(409, `User ${name} already exists.`) : internalErrorResponse
 }
 
-async function changeUser(context: AuthContext, fields: UserFields): Promise<AuthApiResponse> {
+async function changeUser(context: AuthHandlerDeps, fields: UserFields): Promise<AuthApiResponse> {
   const { user: name, password, grant, revoke } = fields
   const user = await context.readUser(name)
   if (user === undefined) return notFound(name)
@@ -89,7 +89,7 @@ async function changeUser(context: AuthContext, fields: UserFields): Promise<Aut
 }
 
 /** Sets root's password at start, to recover from a lost one. Returns false if the user root does not exist. */
-export async function resetRootPassword(context: AuthContext, password: ByteString): Promise<boolean> {
+export async function resetRootPassword(context: AuthHandlerDeps, password: ByteString): Promise<boolean> {
   const { status } = await changeUser(context, { user: rootUserName, password, roles: null, grant: [], revoke: [] })
   return status === 200
 }
@@ -107,7 +107,7 @@ function refuseChange(name: ByteString, refusal: UserUpdateError): AuthApiRespon
   }
 }
 
-async function deleteUser(context: AuthContext, { name }: AuthRequest): Promise<AuthApiResponse> {
+async function deleteUser(context: AuthHandlerDeps, { name }: AuthRequest): Promise<AuthApiResponse> {
   if (context.counted.isEnabled && name === rootUserName) {
     return authErrorResponse(403, 'Cannot delete root user while auth is enabled.')
   }

@@ -6,7 +6,7 @@ import type { StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { Replica } from '../replica/replica.ts'
 import { respondError } from './errors.ts'
 import type { EventJsonCache } from './event-bodies.ts'
-import { openListingBody } from './listing-body.ts'
+import { createDirectoryJsonBody } from './listing-body.ts'
 import { renderValueResponse } from './node-json.ts'
 import type { ChunkedResponder } from './sliced-answer.ts'
 
@@ -50,7 +50,7 @@ export function createKeysResponder(replica: Replica, bodies: EventJsonCache, sl
           return exchange.respond(200, headOf(outcome.index, index, term), body)
         }
         case 'listing': {
-          const body = openListingBody(outcome, path, replica.nowMs(), replica.clockOffsetMs())
+          const body = createDirectoryJsonBody(outcome, path, replica.nowMs(), replica.clockOffsetMs())
           return sliced.send(exchange, body, headOf(outcome.index, index, term), readAgain)
         }
         case 'refused':

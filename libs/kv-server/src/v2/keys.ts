@@ -8,7 +8,7 @@ import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/parts'
-import { type ClientAccessFilter, createValueLookup, toAccessCheckRequest } from '../auth/gate.ts'
+import { type ClientAccessFilter, createKeyValueReader, toAccessCheckRequest } from '../auth/gate.ts'
 import { copySubstring } from '../buffer-latin1.ts'
 import type { AuthorizationResult, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
@@ -102,7 +102,10 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
     if (check === undefined) return undefined
     if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return undefined
     const command = request.kind === 'propose' ? request.command : undefined
-    return check(toAccessCheckRequest(replica.store, path, command, replica.nowMs()), createValueLookup(replica.store))
+    return check(
+      toAccessCheckRequest(replica.store, path, command, replica.nowMs()),
+      createKeyValueReader(replica.store),
+    )
   }
 
   const perform = (

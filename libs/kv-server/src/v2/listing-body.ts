@@ -18,7 +18,12 @@ export interface ChunkedResponseBody {
 type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boolean }
 
 /** Starts rendering the JSON response to a read of the directory or large value at `path`. */
-export function openListingBody(listing: Listing, path: StorePath, nowMs: number, offsetMs = 0): ChunkedResponseBody {
+export function createDirectoryJsonBody(
+  listing: Listing,
+  path: StorePath,
+  nowMs: number,
+  offsetMs = 0,
+): ChunkedResponseBody {
   const stack: Frame[] = []
   let text = '{"action":"get","node":'
   /** The JSON text to write after the last chunk of a large value. */

@@ -7,7 +7,7 @@ import type { Exchange } from '@cluster/http'
 import { type ByteString, byteStringOf, err, type Result } from '@cluster/prelude'
 import {
   type ChangeRefusalReason,
-  ChangeRefused,
+  MemberChangeError,
   type MembershipChange,
   type MembershipChangeOptions,
 } from '@cluster/replica/parts'
@@ -16,7 +16,7 @@ import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answ
 import { bodyText } from '../http/request-body.ts'
 import {
   addMemberReadsToStats,
-  memberIdOf,
+  deriveMemberId,
   parseMemberId,
   readMember,
   readMembers,
@@ -60,7 +60,7 @@ export function createMembersHandler(options: MembersHandlerOptions): RouteHandl
     const peerUrls = readPeerUrls(exchange)
     if (peerUrls === undefined) return
     if (!peerUrls.ok) return respondAnswer(exchange, peerUrls.error)
-    const id = memberIdOf(peerUrls.value, { clusterToken: '', addedSeconds: Math.floor(replica.nowMs() / 1000) })
+    const id = deriveMemberId(peerUrls.value, { clusterToken: '', addedSeconds: Math.floor(replica.nowMs() / 1000) })
     const added = { id, name: '', peerUrls: peerUrls.value, clientUrls: [] }
     // As in etcd, the member votes at once, unless the client asks for a learner, as kvctl and fleetctl do.
     const votesAtOnce = new URLSearchParams(query).get('learner') !== 'true'
@@ -84,7 +84,7 @@ export function createMembersHandler(options: MembersHandlerOptions): RouteHandl
   ): void => {
     addMemberReadsToStats(store)
     replica.changeMembers(requested, changeOptions).then(respond, (error: unknown) => {
-      if (error instanceof ChangeRefused) return respondAnswer(exchange, refusals[error.reason](requested, error))
+      if (error instanceof MemberChangeError) return respondAnswer(exchange, refusals[error.reason](requested, error))
       onFailure(error)
       respondAnswer(exchange, internalError)
     })
@@ -119,20 +119,21 @@ const noSuchMember = (id: ByteString): Answer => ({ status: 404, message: `No su
 
 const forceHint = 'to remove it anyway, use kvctl member remove --force, or ?force=true'
 
-const refusals: Readonly<Record<ChangeRefusalReason, (change: MembershipChange, error: ChangeRefused) => Answer>> = {
-  'id-removed': ({ kind, id }) =>
-    kind === 'remove' ? { status: 410, message: `Member permanently removed: ${id}` } : internalError,
-  'id-exists': () => ({ status: 409, message: 'etcdserver: ID exists' }),
-  'id-unknown': ({ id }) => noSuchMember(id),
-  'url-exists': () => ({ status: 409, message: 'etcdserver: peerURL exists' }),
-  standalone: () => ({ status: 500, message: 'this server runs as one member: no member can be added' }),
-  'last-voter': () => ({ status: 500, message: 'this server runs as one member: its last member cannot be removed' }),
-  'too-few-started': () => internalError,
-  'too-few-answer': (_, { message, hint }) => ({
-    status: 409,
-    message: byteStringOf(`${message}; ${hint}; ${forceHint}`),
-  }),
-}
+const refusals: Readonly<Record<ChangeRefusalReason, (change: MembershipChange, error: MemberChangeError) => Answer>> =
+  {
+    'id-removed': ({ kind, id }) =>
+      kind === 'remove' ? { status: 410, message: `Member permanently removed: ${id}` } : internalError,
+    'id-exists': () => ({ status: 409, message: 'etcdserver: ID exists' }),
+    'id-unknown': ({ id }) => noSuchMember(id),
+    'url-exists': () => ({ status: 409, message: 'etcdserver: peerURL exists' }),
+    standalone: () => ({ status: 500, message: 'this server runs as one member: no member can be added' }),
+    'last-voter': () => ({ status: 500, message: 'this server runs as one member: its last member cannot be removed' }),
+    'too-few-started': () => internalError,
+    'too-few-answer': (_, { message, hint }) => ({
+      status: 409,
+      message: byteStringOf(`${message}; ${hint}; ${forceHint}`),
+    }),
+  }
 
 /** The peer URLs in the body, or the error to answer with. Undefined if the request has been answered already. */
 function readPeerUrls(exchange: Exchange): Result<readonly ByteString[], Answer> | undefined {

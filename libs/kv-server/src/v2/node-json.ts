@@ -3,12 +3,12 @@
  * `nowMs` and `offsetMs` are as in `renderExpirationAndTtl`.
  */
 import { escapeGoJson } from '@cluster/go-text'
-import { clientPath, type StoreEvent, type StoreNode, type StorePath } from '@cluster/kv-store/v2'
+import { type StoreEvent, type StoreNode, type StorePath, toClientKeyPath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
 
 /** The JSON-escaped key of the node at a path. Empty for the root of the key space, and for the root of the store. */
-export const renderKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(clientPath(path)))
+export const renderKey = (path: StorePath): ByteString => (path === '/' ? '' : escapeGoJson(toClientKeyPath(path)))
 
 /** Renders the response body for an event. */
 export function renderEvent(event: StoreEvent, offsetMs = 0): ByteString {

@@ -1,7 +1,7 @@
 import { escapeGoJson } from '@cluster/go-text'
 import { createStore, type Store } from '@cluster/kv-store/v2'
 import { describe, expect, it } from 'vitest'
-import { openListingBody } from '../../src/v2/listing-body.ts'
+import { createDirectoryJsonBody } from '../../src/v2/listing-body.ts'
 
 const set = (store: Store, path: string, value: string) =>
   store.apply(
@@ -23,7 +23,7 @@ describe('the body of a long answer', () => {
         for (const path of ['/1/d/long', '/1/d']) {
           const reading = store.read(path, { isRecursive: false, isSorted: true })
           if (reading.kind !== 'listing') throw new Error('no listing')
-          const parts = openListingBody(reading, path, 0)
+          const parts = createDirectoryJsonBody(reading, path, 0)
           let body = ''
           while (!parts.isComplete) {
             const part = parts.next()
@@ -45,7 +45,7 @@ describe('the body of a long answer', () => {
     for (let child = 0; child < 50; child++) set(store, `${directory}/${child}`, '')
     const reading = store.read('/1', { isRecursive: true, isSorted: false })
     if (reading.kind !== 'listing') throw new Error('no listing')
-    const parts = openListingBody(reading, '/1', 0)
+    const parts = createDirectoryJsonBody(reading, '/1', 0)
     let body = ''
     while (!parts.isComplete) {
       const part = parts.next()

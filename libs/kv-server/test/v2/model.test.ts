@@ -1,5 +1,5 @@
 import {
-  createRestore,
+  createSnapshotRestorer,
   createStore,
   type SnapshotChunkIterator,
   type Store,
@@ -10,7 +10,7 @@ import { sampleSize } from '@cluster/testing/support/sample-size'
 import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { openListingBody } from '../../src/v2/listing-body.ts'
+import { createDirectoryJsonBody } from '../../src/v2/listing-body.ts'
 import { renderEvent, renderValueResponse } from '../../src/v2/node-json.ts'
 import { type Answer, NaiveStore, NaiveWatcher } from './naive-store.ts'
 
@@ -73,14 +73,14 @@ function answerOf(outcome: StoreCommandResult, path: string, nowMs: number): Ans
   let body = ''
   if (outcome.kind === 'file') body = renderValueResponse(outcome.node, path, nowMs)
   if (outcome.kind === 'listing') {
-    const parts = openListingBody(outcome, path, nowMs)
+    const parts = createDirectoryJsonBody(outcome, path, nowMs)
     while (!parts.isComplete) body += parts.next()
   }
   return { kind: 'done', index: outcome.index, isCreated: false, body }
 }
 
 function restored(parts: SnapshotChunkIterator): Store {
-  const restore = createRestore({ sliceNodesMax: 2, partBytesMax: 600, reclaimSteps: 1 })
+  const restore = createSnapshotRestorer({ sliceNodesMax: 2, partBytesMax: 600, reclaimSteps: 1 })
   for (let part = parts.next(); part !== undefined; part = parts.next()) restore.add(part)
   return restore.finish()
 }
@@ -150,7 +150,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
         const reading = store.read('/', { isRecursive: true, isSorted: step.isSorted })
         const expected = naive.read('/', { isRecursive: true, isSorted: step.isSorted }, nowMs)
         if (reading.kind !== 'listing') throw new Error('the root is a directory')
-        const parts = openListingBody(reading, '/', nowMs)
+        const parts = createDirectoryJsonBody(reading, '/', nowMs)
         let body = parts.next()
         const next = (): boolean => {
           if (parts.isComplete) {
@@ -170,7 +170,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
         const count = store.nodeCount
         const deadlineMs = store.nextDeadlineMs
         const parts = store.snapshot()
-        const restore = createRestore()
+        const restore = createSnapshotRestorer()
         const at = nowMs
         const next = (): boolean => {
           const part = parts.next()

@@ -26,7 +26,7 @@ export const valueChunkBytes = 131_072
 const nothing: readonly never[] = []
 
 /** Starts a listing of a node. No work is done until `next` is called. */
-export function listNode(
+export function startNodeListing(
   tree: Tree,
   slot: NodeSlot,
   path: StorePath,

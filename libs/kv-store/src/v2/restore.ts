@@ -19,7 +19,7 @@ import { rootNodeSlot } from './tree.ts'
 import { ByteReader } from './varint.ts'
 
 /** A restore in progress. */
-export interface Restore {
+export interface SnapshotRestorer {
   /**
    * Adds the next part of the snapshot.
    *
@@ -35,12 +35,12 @@ export interface Restore {
 }
 
 /** Starts a restore. The parts of the snapshot must be added in order. */
-export const createRestore = (options: StoreOptions = {}): Restore => new PartReader(options)
+export const createSnapshotRestorer = (options: StoreOptions = {}): SnapshotRestorer => new PartReader(options)
 
 /** A snapshot record whose payload continues in the next chunk. */
 type Unfinished = { readonly length: number; text: ByteString; readonly complete: (text: ByteString) => void }
 
-class PartReader implements Restore {
+class PartReader implements SnapshotRestorer {
   readonly #codec: Latin1Codec
   readonly #state: StoreState
   /** The stack of directories from the root to the last restored node. */

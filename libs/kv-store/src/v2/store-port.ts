@@ -1,5 +1,5 @@
 /**
- * The public interface of the store, created by `createStore` or `createRestore`. All calls are synchronous. Work that
+ * The public interface of the store, created by `createStore` or `createSnapshotRestorer`. All calls are synchronous. Work that
  * could take more than a few milliseconds is returned in slices, and the caller yields to the event loop between them.
  */
 import type { ByteString } from '@cluster/prelude'

@@ -3,11 +3,11 @@
  * and its effect on the stats, follow docs/rules/etcd-v2.md §1.6, §1.7, §2 and §3.2.
  */
 import { assert, type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
-import { clientPath } from './client-path.ts'
+import { toClientKeyPath } from './client-path.ts'
 import type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
-import { listNode, valueChunkBytes } from './listing.ts'
+import { startNodeListing, valueChunkBytes } from './listing.ts'
 import type { NodeSlot } from './slot-table.ts'
 import { encodeContentForHash, encodeSnapshot } from './snapshot.ts'
 import { createCounters, type StoreCounters } from './stats.ts'
@@ -184,7 +184,7 @@ export class TreeStore implements Store {
     }
     this.#counters.getsSuccess++
     if (tree.isDirectory(slot) || tree.valueLengthOf(slot) > valueChunkBytes) {
-      return listNode(tree, slot, path, this.index, options, this.#state.sliceNodesMax)
+      return startNodeListing(tree, slot, path, this.index, options, this.#state.sliceNodesMax)
     }
     return { kind: 'file', index: this.index, node: readNodeFromSlot(tree, slot) }
   }
@@ -495,7 +495,7 @@ export class TreeStore implements Store {
   }
 
   #refuse(code: StoreErrorCode, cause: ByteString): StoreErrorResult {
-    return { kind: 'refused', code, cause: clientPath(cause), index: this.index }
+    return { kind: 'refused', code, cause: toClientKeyPath(cause), index: this.index }
   }
 
   /** The error for a failed path lookup: key not found, or not a directory. */

@@ -1,7 +1,7 @@
 import { isClusterError } from '@cluster/prelude'
 import { fuzz } from '@cluster/testing/support/fuzz'
 import { expect } from 'vitest'
-import { createRestore, createStore, type Store } from '../../src/v2.ts'
+import { createSnapshotRestorer, createStore, type Store } from '../../src/v2.ts'
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 
@@ -29,14 +29,14 @@ fuzz(import.meta.url, {
   words: ['\0', '\x01', '\x7f', '\x80', '\xff\xff\xff\xff\x0f', '\xff\xff\xff\xff\xff\xff\xff\xff\x7f', '/', '..'],
   check: (input) => {
     try {
-      const restore = createRestore()
+      const restore = createSnapshotRestorer()
       restore.add(Buffer.from(input, 'latin1'))
       const store = restore.finish()
       // A store that was restored without an error must work like any other.
       const reading = store.read('/', { isRecursive: true, isSorted: true })
       if (reading.kind === 'listing') while (!reading.isComplete) reading.next()
       store.apply({ kind: 'sync', timeMs: 1e15 }, { index: 0, timeMs: 1e15 })
-      const again = createRestore()
+      const again = createSnapshotRestorer()
       again.add(Buffer.from(snapshotOf(store), 'latin1'))
       expect(again.finish().nodeCount).toBe(store.nodeCount)
       return `taken ${store.nodeCount}`

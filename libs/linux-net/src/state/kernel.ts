@@ -1,5 +1,5 @@
 /**
- * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes. `openKernel`
+ * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes. `openIprouteAdapter`
  * is the real implementation and `createModelKernel` the fake.
  */
 import type { NetworkCommand } from './command.ts'

@@ -21,5 +21,5 @@ export type TunnelThreadMessage =
   | ({ readonly type: 'failed'; readonly code: LinuxNetErrorCode; readonly message: string } & ClusterErrorOptions)
 
 /** The positions of the request counter and the stop flag in `control`, the array shared with the worker thread. */
-export const requestCounterSlot = 0
-export const stopFlagSlot = 1
+export const requestCountAtomicIndex = 0
+export const stopFlagAtomicIndex = 1

@@ -6,7 +6,12 @@ import { parseIp4 } from '@cluster/subnet'
 import { LinuxNetError } from '../errors.ts'
 import type { UdpTunnel, UdpTunnelOptions, UdpTunnelPeer } from '../state/udp-tunnel.ts'
 import { SharedTunnelCounters } from './counters.ts'
-import { requestCounterSlot, stopFlagSlot, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
+import {
+  requestCountAtomicIndex,
+  stopFlagAtomicIndex,
+  type TunnelThreadData,
+  type TunnelThreadMessage,
+} from './messages.ts'
 import { buildPeerTable, findInvalidPeer } from './peer-table.ts'
 
 type Opened = Extract<TunnelThreadMessage, { type: 'opened' }>
@@ -57,11 +62,11 @@ export async function openUdpTunnel(
 
   let isWakeOpen = true
   const wakeThread = (): void => {
-    Atomics.add(control, requestCounterSlot, 1)
+    Atomics.add(control, requestCountAtomicIndex, 1)
     if (isWakeOpen) writeSync(wake, wakeBytes)
   }
   const stop = (): void => {
-    Atomics.store(control, stopFlagSlot, 1)
+    Atomics.store(control, stopFlagAtomicIndex, 1)
     wakeThread()
   }
   // The thread blocks in `poll`, so without this the process would hang on exit.

@@ -6,7 +6,12 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { LinuxNetError } from '../errors.ts'
 import { SharedTunnelCounters } from './counters.ts'
 import { DataPlane } from './data-plane.ts'
-import { requestCounterSlot, stopFlagSlot, type TunnelThreadData, type TunnelThreadMessage } from './messages.ts'
+import {
+  requestCountAtomicIndex,
+  stopFlagAtomicIndex,
+  type TunnelThreadData,
+  type TunnelThreadMessage,
+} from './messages.ts'
 import { buildPeerTable, type PeerTable } from './peer-table.ts'
 import { loadSyscalls } from './syscalls.ts'
 
@@ -26,8 +31,8 @@ async function runThread(data: TunnelThreadData, say: (message: TunnelThreadMess
       // The main thread closes the eventfd, because it may still write to it.
       say({ type: 'opened', device: device.name, port: socket.port, wake })
       plane.run({
-        generation: () => Atomics.load(control, requestCounterSlot),
-        isStopped: () => Atomics.load(control, stopFlagSlot) === 1,
+        generation: () => Atomics.load(control, requestCountAtomicIndex),
+        isStopped: () => Atomics.load(control, stopFlagAtomicIndex) === 1,
         table: () => {
           table = lastTable() ?? table
           return table

@@ -1,5 +1,5 @@
 import type { MemberId } from '@cluster/raft'
-import { majorityClock } from '../majority-clock.ts'
+import { findMajorityTime } from '../majority-clock.ts'
 import type { ApplyContext } from './context.ts'
 
 const reportAgeMsMax = 5000
@@ -25,7 +25,7 @@ export class ClockSkews {
       const report = this.#reports.get(voter)
       return report !== undefined && clock.monotonicMs() - report.atMs <= reportAgeMsMax ? [report.skewMs] : []
     })
-    const majority = majorityClock(skewsMs, voters().length)
+    const majority = findMajorityTime(skewsMs, voters().length)
     return majority?.isConclusive ? majority.readingMs : undefined
   }
 

@@ -3,7 +3,7 @@ import type { MemberId } from '@cluster/raft'
 import { foreignDataDirectoryError, memberRemovedError, ReplicaError } from '../errors.ts'
 import type { MembershipView } from '../transport/peers.ts'
 
-export type ExpectedIdentity = {
+export type ExpectedMemberIdentity = {
   /** The directory of log and snapshots. Used in messages only. */
   readonly directory: string
   /** If set, the log of any other member is refused. */
@@ -13,7 +13,10 @@ export type ExpectedIdentity = {
 }
 
 /** @throws ReplicaError `replica/wrong-identity` */
-export function checkLogBelongsToMember(owner: MemberId, { memberId = owner, directory }: ExpectedIdentity): void {
+export function checkLogBelongsToMember(
+  owner: MemberId,
+  { memberId = owner, directory }: ExpectedMemberIdentity,
+): void {
   if (owner === memberId) return
   throw new ReplicaError('replica/wrong-identity', `${directory} belongs to member ${owner}, not to ${memberId}`, {
     hint: 'give each member a directory of its own',
@@ -29,7 +32,7 @@ export function checkLogBelongsToMember(owner: MemberId, { memberId = owner, dir
 export function checkRecoveredMembership(
   { self, members, removed }: Pick<MembershipView, 'self' | 'members' | 'removed'>,
   raftMembers: readonly MemberId[],
-  { configured, directory }: ExpectedIdentity,
+  { configured, directory }: ExpectedMemberIdentity,
 ): void {
   if (removed.includes(self)) throw memberRemovedError()
   if (raftMembers.length > 0 && !raftMembers.includes(self)) throw foreignDataDirectoryError(self, raftMembers)

@@ -153,7 +153,7 @@ export class AppliedMembership {
   /**
    * Proposes a change, and resolves when it is applied on this member.
    *
-   * @throws NotCommitted, ChangeRefused
+   * @throws NotCommitted, MemberChangeError
    */
   request(change: MembershipChange, options: MembershipChangeOptions = {}): Promise<void> {
     const { pipeline, timers, proposalTimeoutMs, time } = this.#context

@@ -4,7 +4,7 @@
  */
 import { assert, describeError } from '@cluster/prelude'
 import { entryHeaderBytes, writeEntryHeader } from '../entry.ts'
-import type { ProposalCancellation, ProposalFailure, Settled } from '../replica.ts'
+import type { ProposalCancellation, ProposalFailure, SettledProposal } from '../replica.ts'
 import type { ZeroCopyCommandCodec } from '../state-machine.ts'
 import { ringRecordKind } from '../threads/records.ts'
 import { cancelledProposalFlagsMax } from '../threads/withdrawn-proposals.ts'
@@ -52,7 +52,7 @@ export class ProposalQueue<Command, Outcome> {
   }
 
   /** Queues a command. The caller must call `publish` in this event loop turn or the next. */
-  add(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
+  add(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void {
     const isSignal = caller !== undefined && 'aborted' in caller
     if (this.#waiters.isFull || (isSignal && caller.aborted)) {
       this.refuse(settle, this.#waiters.isFull ? 'too-many' : 'aborted')
@@ -72,7 +72,7 @@ export class ProposalQueue<Command, Outcome> {
   }
 
   /** Fails a command that was never queued. */
-  refuse(settle: (settled: Settled<Outcome>) => void, failure: ProposalFailure): void {
+  refuse(settle: (settled: SettledProposal<Outcome>) => void, failure: ProposalFailure): void {
     this.#options.onFailed(failure)
     settle({ kind: 'failed', failure })
   }
@@ -114,7 +114,7 @@ export class ProposalQueue<Command, Outcome> {
   }
 
   /** Passes the result to a proposal's callback, unless that has been called already. */
-  tell(waiter: ProposalWaiter<Command, Outcome>, settled: Settled<Outcome>): void {
+  tell(waiter: ProposalWaiter<Command, Outcome>, settled: SettledProposal<Outcome>): void {
     this.#waiters.tell(waiter, settled)
   }
 

@@ -13,7 +13,7 @@ import type {
   ProposalCancellation,
   ReadIndexCallback,
   ReplicaStatus,
-  Settled,
+  SettledProposal,
 } from '../replica.ts'
 import type {
   ConsensusToApplyMessage,
@@ -165,7 +165,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     return this.#parts.skews.majorityMs
   }
 
-  propose(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
+  propose(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void {
     const { proposals, health } = this.#parts
     if (this.#state !== 'serving') proposals.refuse(settle, 'stopped')
     else if (!health.hasRoom() && this.#options.machine.takesRoom?.(command) !== false)
@@ -211,7 +211,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     await pipeline.end()
   }
 
-  #submit(command: Command, settle: (settled: Settled<Outcome>) => void, caller?: ProposalCancellation): void {
+  #submit(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void {
     if (this.#state === 'failed') {
       this.#parts.proposals.refuse(settle, 'stopped')
       return

@@ -8,7 +8,7 @@ import type { LogPosition, OpenedLogState } from '../threads/messages.ts'
 import type { Pipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
 import type { ForceNewClusterOptions } from './force-new-cluster.ts'
-import type { ExpectedIdentity } from './identity.ts'
+import type { ExpectedMemberIdentity } from './identity.ts'
 
 /**
  * Lets an application correct a wrong cluster time. The cluster time itself never jumps, so deadlines and entries stay
@@ -62,7 +62,7 @@ export function applySnapshotLimitDefaults({
   return { entryCount, logBytes, restMs, entriesKept }
 }
 
-type StartOptions = ExpectedIdentity & ForceNewClusterOptions
+type StartOptions = ExpectedMemberIdentity & ForceNewClusterOptions
 
 export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly machine: StateMachine<Command, Outcome>

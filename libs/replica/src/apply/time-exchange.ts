@@ -1,5 +1,5 @@
 import type { MemberId } from '@cluster/raft'
-import { majorityClock } from '../majority-clock.ts'
+import { findMajorityTime } from '../majority-clock.ts'
 import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 import type { ApplyContext } from './context.ts'
 
@@ -57,7 +57,7 @@ export class ClusterClockSync {
     const readingsMs = voters().flatMap((voter) =>
       voter === identity().memberId ? clock.nowMs() - monotonicMs : (this.#wallClocks.get(voter) ?? []),
     )
-    const majority = majorityClock(readingsMs, voters().length)
+    const majority = findMajorityTime(readingsMs, voters().length)
     if (majority === undefined || (!majority.isConclusive && this.#asks < asksForMissingClocks)) return false
     time.follow(monotonicMs + majority.readingMs - clockOffsetMs(), 0)
     this.#markKnown()

@@ -2,7 +2,7 @@
  * The pending proposals of this process and their callbacks, in a ring indexed by proposal number. Each keeps its
  * command, so that it need not be decoded when it commits.
  */
-import type { ProposalFailure, Settled } from '../replica.ts'
+import type { ProposalFailure, SettledProposal } from '../replica.ts'
 
 export type ProposalWaiter<Command, Outcome> = {
   readonly command: Command
@@ -13,7 +13,7 @@ export type ProposalWaiter<Command, Outcome> = {
   /** If set, `isGone` is polled, so that the proposal is cancelled when its client has disconnected. */
   readonly caller?: { readonly isGone: boolean } | undefined
   /** Undefined once the caller has been answered. After a timeout the command may still be applied. */
-  settle: ((settled: Settled<Outcome>) => void) | undefined
+  settle: ((settled: SettledProposal<Outcome>) => void) | undefined
 }
 
 export class ProposalWaiters<Command, Outcome> {
@@ -78,7 +78,7 @@ export class ProposalWaiters<Command, Outcome> {
   }
 
   /** Calls a waiter's callback, at most once. An exception goes to `onThrow`. */
-  tell(waiter: ProposalWaiter<Command, Outcome> | undefined, settled: Settled<Outcome>): void {
+  tell(waiter: ProposalWaiter<Command, Outcome> | undefined, settled: SettledProposal<Outcome>): void {
     const settle = waiter?.settle
     if (waiter === undefined || settle === undefined) return
     waiter.settle = undefined

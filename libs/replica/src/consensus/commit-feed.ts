@@ -3,7 +3,7 @@ import type { Entry, Snapshot } from '@cluster/raft'
 import { proposalSequenceFromBytes } from '../entry.ts'
 import type { ConsensusToApplyMessage } from '../threads/messages.ts'
 import type { CommittedProposalRange, Outbox } from '../threads/outbox.ts'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 import type { ProposalForwarder } from './forwarding.ts'
 import { RecentEntries } from './recent-entries.ts'
 import type { CatchUpLogRetention } from './retained-entries.ts'
@@ -21,13 +21,13 @@ export type CommittedEntryFeedOptions = {
 const recentAloneMax = 256
 
 export class CommittedEntryFeed {
-  readonly #context: ConsensusContext
+  readonly #context: ConsensusThreadDeps
   readonly #options: CommittedEntryFeedOptions
   readonly #recent: RecentEntries
   #appliedIndex: number
   #installedIndex = 0
 
-  constructor(context: ConsensusContext, options: CommittedEntryFeedOptions) {
+  constructor(context: ConsensusThreadDeps, options: CommittedEntryFeedOptions) {
     this.#context = context
     this.#options = options
     this.#recent = new RecentEntries(options.recentMax)

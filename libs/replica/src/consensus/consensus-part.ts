@@ -6,7 +6,7 @@
  */
 import { assert, type Random } from '@cluster/prelude'
 import { Raft, type RaftOptions } from '@cluster/raft'
-import type { PendingWrites } from '../threads/flush-wait.ts'
+import type { UnflushedLogWrites } from '../threads/flush-wait.ts'
 import type {
   ApplyToConsensusMessage,
   ConsensusToApplyMessage,
@@ -15,7 +15,7 @@ import type {
 } from '../threads/messages.ts'
 import { Outbox } from '../threads/outbox.ts'
 import type { PipelineStage } from '../threads/part.ts'
-import { type PipelineMemory, sharedControlWordIndex } from '../threads/pipeline-memory.ts'
+import { type PipelineMemory, sharedCounterIndex } from '../threads/pipeline-memory.ts'
 import { MessageReceiver } from '../threads/records.ts'
 import { RingReader, RingWriter } from '../threads/ring.ts'
 import type { ThreadWaker } from '../threads/wake.ts'
@@ -45,7 +45,7 @@ export type ConsensusStageOptions = Pick<RecoveryOptions, 'founding'> & {
 
 export function createConsensusStage(
   options: ConsensusStageOptions,
-): PipelineStage & { readonly pendingWrites: PendingWrites } {
+): PipelineStage & { readonly pendingWrites: UnflushedLogWrites } {
   const { memory, origin, wakes, peers, founding, random, monotonicMs } = options
   const { timing = defaultTiming, recentMax = recentEntriesMax, createRaft = (state) => new Raft(state) } = options
   const control = new Int32Array(memory.control)
@@ -55,9 +55,9 @@ export function createConsensusStage(
   const toApply = new Outbox<ConsensusToApplyMessage>(applyRing)
   const fromLog = new MessageReceiver<LogToConsensusMessage>(new RingReader(memory.recovered, wakes.log))
   const fromApply = new MessageReceiver<ApplyToConsensusMessage>(new RingReader(memory.proposals, wakes.apply))
-  const log = new LogWriter(toLog, () => Atomics.load(control, sharedControlWordIndex.durableCount))
+  const log = new LogWriter(toLog, () => Atomics.load(control, sharedCounterIndex.durableCount))
   const recovery = new Recovery({ fromLog, toApply, log, founding, recentMax })
-  const isStopped = (): boolean => Atomics.load(control, sharedControlWordIndex.stop) === 1
+  const isStopped = (): boolean => Atomics.load(control, sharedCounterIndex.stop) === 1
   let driver: RaftDriver | undefined
 
   /** Raft needs the configuration, which the apply thread sends when it has applied the recovered entries. */
@@ -77,7 +77,7 @@ export function createConsensusStage(
     const raft = createRaft({ id: recovered.self, random, electionTicks, ...start })
     const applied = start.snapshot ?? { index: 0, term: 0 }
     const withdrawn = new CancelledProposalFlags(memory.withdrawn)
-    const failedBefore = (): number => Atomics.load(control, sharedControlWordIndex.failedBefore)
+    const failedBefore = (): number => Atomics.load(control, sharedCounterIndex.failedBefore)
     const links = { fromApply, toApply, log, peers, withdrawn, failedBefore }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true

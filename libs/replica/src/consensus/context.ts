@@ -3,7 +3,7 @@ import type { ConsensusToApplyMessage } from '../threads/messages.ts'
 import type { PeerMessage } from '../transport/peers.ts'
 
 /** The dependencies that the components of the consensus thread share. */
-export type ConsensusContext = {
+export type ConsensusThreadDeps = {
   readonly raft: Raft
   /** Sends a message to another member. It may be lost. */
   readonly send: (message: PeerMessage) => void

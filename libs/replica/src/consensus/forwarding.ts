@@ -7,7 +7,7 @@ import type { MemberId } from '@cluster/raft'
 import { proposalSequenceFromBytes, proposalTimeFromBytes } from '../entry.ts'
 import type { CancelledProposalFlags } from '../threads/withdrawn-proposals.ts'
 import { ByteArena } from './blocks.ts'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 import { type ForwardedProposals, PendingProposals, ProposalDeduplicator } from './pending-proposals.ts'
 
 export type ProposalForwarderOptions = {
@@ -37,7 +37,7 @@ const proposalsPerMessageMax = 256
 const expiryMarginMs = 2000
 
 export class ProposalForwarder {
-  readonly #context: ConsensusContext
+  readonly #context: ConsensusThreadDeps
   readonly #options: ProposalForwarderOptions
   readonly #blocks = new ByteArena()
   readonly #pending = new PendingProposals()
@@ -50,7 +50,7 @@ export class ProposalForwarder {
   /** Cluster time minus the monotonic clock, and the age limit of local proposals. Unknown until the member serves. */
   #expiry: { readonly offsetMs: number; readonly ageMsMax: number } | undefined
 
-  constructor(context: ConsensusContext, options: ProposalForwarderOptions) {
+  constructor(context: ConsensusThreadDeps, options: ProposalForwarderOptions) {
     this.#context = context
     this.#options = options
     this.#settledTerm = options.appliedTerm

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { createTestCluster } from '../../test/test-context.ts'
-import { ConsensusHealth, type HealthInputs } from './health.ts'
+import { ConsensusHealth, type ConsensusHealthInputs } from './health.ts'
 import { defaultTiming } from './timing.ts'
 
-function open(inputs: Partial<HealthInputs> = {}) {
+function open(inputs: Partial<ConsensusHealthInputs> = {}) {
   const { follower } = createTestCluster()
   const healthy = { peerFindings: {}, oldestWriteTick: undefined, fetchingIndex: undefined, snapshotRecipients: [] }
   const health = new ConsensusHealth(follower.context, defaultTiming, () => ({ ...healthy, ...inputs }))

@@ -2,12 +2,12 @@
 import { type MemberId, membersOf } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'
 import type { MemberStatus } from '../transport/peers.ts'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
 import type { ElectionTiming } from './timing.ts'
 
 /** The state of the other components at the time of a report. */
-export type HealthInputs = {
+export type ConsensusHealthInputs = {
   readonly peerFindings: ProblemsByTopic | undefined
   /** The tick at which the oldest write that is not durable yet was queued. */
   readonly oldestWriteTick: number | undefined
@@ -25,9 +25,9 @@ const flushMsMax = 2000
 const silenceMsMax = 5000
 
 export class ConsensusHealth {
-  readonly #context: ConsensusContext
+  readonly #context: ConsensusThreadDeps
   readonly #timing: ElectionTiming
-  readonly #inspect: () => HealthInputs
+  readonly #inspect: () => ConsensusHealthInputs
   #heartbeats: HeartbeatMetrics
   #ticksWithoutLeader = 0
   #hasHadLeader = false
@@ -38,7 +38,7 @@ export class ConsensusHealth {
   /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
   problems: readonly string[] = []
 
-  constructor(context: ConsensusContext, timing: ElectionTiming, inspect: () => HealthInputs) {
+  constructor(context: ConsensusThreadDeps, timing: ElectionTiming, inspect: () => ConsensusHealthInputs) {
     this.#context = context
     this.#timing = timing
     this.#inspect = inspect

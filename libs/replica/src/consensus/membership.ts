@@ -1,6 +1,6 @@
 /** The consensus thread's view of the members: filters membership changes that must not be proposed, and promotes learners. */
 import { type ConfigurationChange, type MemberId, membersOf, type Raft } from '@cluster/raft'
-import { decodeChangeRequest, type TicketedChange } from '../member-changes.ts'
+import { decodeChangeRequest, type MemberChangeRequest } from '../member-changes.ts'
 
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
@@ -72,7 +72,7 @@ export class Membership {
    * The requester needs seconds to notice that a member has failed. So the leader removes a voter only after a majority of
    * the remaining ones has answered a heartbeat. Until then it drops the request, which the requester repeats.
    */
-  #keepsQuorum({ ticket, change, isForced, timeMs = 0 }: TicketedChange): boolean {
+  #keepsQuorum({ ticket, change, isForced, timeMs = 0 }: MemberChangeRequest): boolean {
     const { id, role, status } = this.#raft
     const { voters } = status.configuration
     if (role.kind !== 'leader' || change.kind !== 'remove' || isForced || !voters.includes(change.id)) return true

@@ -7,7 +7,7 @@ import { type MessageReceiver, ringRecordKind } from '../threads/records.ts'
 import type { MemberRejectionReason, MembershipView, PeerMessage, PeerTransport } from '../transport/peers.ts'
 import { CommitIndexBatcher } from './commit-batching.ts'
 import { CommittedEntryFeed } from './commit-feed.ts'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 import { PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-claims.ts'
 import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
@@ -63,7 +63,7 @@ export class RaftDriver {
 
   constructor(options: RaftDriverOptions) {
     const { raft, applied, toApply, log, peers, timing, monotonicMs } = options
-    const context: ConsensusContext = {
+    const context: ConsensusThreadDeps = {
       raft,
       send: (message) => peers.send(message),
       notify: (message) => toApply.send(message),

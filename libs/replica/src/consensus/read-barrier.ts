@@ -1,15 +1,15 @@
 /** Finds out, by a ReadIndex round, when this member has every entry that was committed before a point in time. */
 import type { Ready } from '@cluster/raft'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 
 export class ReadBarrier {
-  readonly #context: Pick<ConsensusContext, 'raft'>
+  readonly #context: Pick<ConsensusThreadDeps, 'raft'>
   #state:
     | { readonly kind: 'idle' | 'requested' }
     | { readonly kind: 'asking'; readonly read: number }
     | { readonly kind: 'confirmed'; readonly index: number } = { kind: 'idle' }
 
-  constructor(context: Pick<ConsensusContext, 'raft'>) {
+  constructor(context: Pick<ConsensusThreadDeps, 'raft'>) {
     this.#context = context
   }
 

@@ -5,7 +5,7 @@
 import type { InstallSnapshot, MemberId } from '@cluster/raft'
 import type { StoredSnapshot } from '../threads/messages.ts'
 import type { PeerMessage, SnapshotPart } from '../transport/peers.ts'
-import type { ConsensusContext } from './context.ts'
+import type { ConsensusThreadDeps } from './context.ts'
 import type { CatchUpLogRetention } from './retained-entries.ts'
 
 /** A follower repeats the request for a part after this many ticks without an answer. */
@@ -15,11 +15,11 @@ const responseTicks = 10
 
 /** The follower's side of a transfer. */
 export class SnapshotReceiver {
-  readonly #context: ConsensusContext
+  readonly #context: ConsensusThreadDeps
   /** The leader's message that announced the snapshot, and the part that was requested last. */
   #fetch: { readonly offer: InstallSnapshot; readonly number: number; readonly sinceTick: number } | undefined
 
-  constructor(context: ConsensusContext) {
+  constructor(context: ConsensusThreadDeps) {
     this.#context = context
   }
 
@@ -78,12 +78,12 @@ export class SnapshotReceiver {
 
 /** The leader's side of its transfers. */
 export class SnapshotSender {
-  readonly #context: ConsensusContext
+  readonly #context: ConsensusThreadDeps
   readonly #retained: Pick<CatchUpLogRetention, 'keepFor'>
   /** For each follower that needs a snapshot, the tick at which its transfer counts as ended. */
   readonly #deadlines = new Map<MemberId, number>()
 
-  constructor(context: ConsensusContext, retained: Pick<CatchUpLogRetention, 'keepFor'>) {
+  constructor(context: ConsensusThreadDeps, retained: Pick<CatchUpLogRetention, 'keepFor'>) {
     this.#context = context
     this.#retained = retained
   }

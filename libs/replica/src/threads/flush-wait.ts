@@ -7,7 +7,7 @@ import { createLastFlushTimeReader, type PipelineMemory } from './pipeline-memor
 import { sleepUntilWoken } from './wake.ts'
 
 /** The writes that the consensus thread has passed to the log thread. */
-export type PendingWrites = {
+export type UnflushedLogWrites = {
   /** Identifies the oldest write that Raft does not know to be durable; undefined if there is none. */
   readonly oldest: () => number | undefined
   readonly isOldestDurable: () => boolean
@@ -17,7 +17,7 @@ export type LogFlushWaiter = ReturnType<typeof createLogFlushWaiter>
 
 const timeoutMs = 3
 
-export function createLogFlushWaiter(memory: PipelineMemory, { oldest, isOldestDurable }: PendingWrites) {
+export function createLogFlushWaiter(memory: PipelineMemory, { oldest, isOldestDurable }: UnflushedLogWrites) {
   const word = new Int32Array(memory.flushWord)
   const latestFlushSeconds = createLastFlushTimeReader(memory)
   /** The write whose flush was last waited for; the thread blocks only once for each write. */

@@ -15,7 +15,7 @@ import {
   createPipelineMemory,
   defaultRingBufferSizes,
   type RingBufferSizes,
-  sharedControlWordIndex,
+  sharedCounterIndex,
 } from './pipeline-memory.ts'
 import type { ThreadWaker } from './wake.ts'
 
@@ -111,7 +111,7 @@ export function createSingleThreadPipeline(options: SingleThreadPipelineOptions)
     end: async () => {
       cancelTurn?.()
       if (failure !== undefined || log.isOver) return
-      Atomics.store(control, sharedControlWordIndex.stop, 1)
+      Atomics.store(control, sharedCounterIndex.stop, 1)
       for (let turns = 0; turns < 3 && !log.isOver; turns++) log.step()
     },
   })

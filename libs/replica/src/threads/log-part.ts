@@ -8,7 +8,7 @@ import { LogBatch } from './log-batch.ts'
 import { LogReplay } from './log-replay.ts'
 import type { CompactLogMessage, ConsensusToLogMessage, LogToConsensusMessage } from './messages.ts'
 import type { PipelineStage } from './part.ts'
-import { type PipelineMemory, recordFlushSample, sharedControlWordIndex } from './pipeline-memory.ts'
+import { type PipelineMemory, recordFlushSample, sharedCounterIndex } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { ThreadWaker } from './wake.ts'
@@ -59,7 +59,7 @@ export function createLogWriterStage(options: LogWriterStageOptions): PipelineSt
     const hasRoom = !isOutOfSpace && log.hasRoom()
     if (hasRoom === hadRoom) return
     hadRoom = hasRoom
-    Atomics.store(control, sharedControlWordIndex.hasRoom, hasRoom ? 1 : 0)
+    Atomics.store(control, sharedCounterIndex.hasRoom, hasRoom ? 1 : 0)
   }
 
   /** Returns false if the disk is full. Nothing was written then, and the caller retries later. */
@@ -96,7 +96,7 @@ export function createLogWriterStage(options: LogWriterStageOptions): PipelineSt
 
   const reportDurable = (count: number): void => {
     durableCount = (durableCount + count) | 0
-    Atomics.store(control, sharedControlWordIndex.durableCount, durableCount)
+    Atomics.store(control, sharedCounterIndex.durableCount, durableCount)
     wakes.consensus.signal()
   }
 
@@ -112,7 +112,7 @@ export function createLogWriterStage(options: LogWriterStageOptions): PipelineSt
     stage = 'closing'
   }
 
-  const hasStop = (): boolean => Atomics.load(control, sharedControlWordIndex.stop) === 1
+  const hasStop = (): boolean => Atomics.load(control, sharedCounterIndex.stop) === 1
 
   const step = (): boolean => {
     if (stage === 'closed') return false

@@ -9,11 +9,11 @@ import { createThreadWaker } from './wake.ts'
 export type LogWorkerData = {
   readonly role: 'log'
   readonly memory: PipelineMemory
-  readonly log: LogLocation
+  readonly log: WalOpenOptions
 }
 
 /** The log to open or create. */
-export type LogLocation = {
+export type WalOpenOptions = {
   readonly directory: string
   /** Used only for a new log. An existing log keeps its identity. */
   readonly identity: { readonly clusterId: string; readonly memberId: string; readonly extra: string }

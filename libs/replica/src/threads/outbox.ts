@@ -1,7 +1,7 @@
 /** Keeps outgoing records in order until the ring has space for them. */
 import type { Entry } from '@cluster/raft'
 import { entryKind } from '../entry.ts'
-import { type ControlMessage, encodeControlMessage, MessageSender, ringRecordKind } from './records.ts'
+import { encodeControlMessage, type InterThreadMessage, MessageSender, ringRecordKind } from './records.ts'
 import type { RingWriter } from './ring.ts'
 
 /** A queued record. Its data is held by reference until it is written to the ring. */
@@ -23,7 +23,7 @@ const outgoingBytes = 200
 /** Sent records are removed from the front of the queue's array once there are this many. */
 const goneMax = 4096
 
-export class Outbox<Message extends ControlMessage = never> {
+export class Outbox<Message extends InterThreadMessage = never> {
   readonly #sender: MessageSender
   #waiting: (Outgoing | undefined)[] = []
   #at = 0

@@ -19,7 +19,7 @@ export type RingBufferSizes = Readonly<typeof defaultRingBufferSizes>
 export type PipelineMemory = Readonly<ReturnType<typeof createPipelineMemory>>
 
 /** The indexes of the 32-bit words in `PipelineMemory.control`, each on its own cache line. */
-export const sharedControlWordIndex = {
+export const sharedCounterIndex = {
   /** How many records the log thread has made durable since the start, modulo 2^32. */
   durableCount: 0,
   /** 1: the disk has room for client writes. */
@@ -51,7 +51,7 @@ export function createPipelineMemory(sizes: RingBufferSizes, kind: 'shared' | 'l
     /** The futex word on which the consensus thread sleeps while it waits only for a disk flush. See flush-wait.ts. */
     flushWord: createFutexWord(),
     logWord: createFutexWord(),
-    /** Shared counters and flags, indexed by `sharedControlWordIndex`. */
+    /** Shared counters and flags, indexed by `sharedCounterIndex`. */
     control: new SharedArrayBuffer(512),
     flushes: new SharedArrayBuffer(flushSamplesMax * 8),
     /** One flag per pending proposal, set when its caller has cancelled it. */
@@ -64,18 +64,18 @@ export type LogFlushSample = { readonly seconds: number; readonly entries: numbe
 
 /** Stores a flush measurement for `createFlushSampleReader`. */
 export function recordFlushSample(flushes: Float32Array, control: Int32Array, flush: LogFlushSample): void {
-  const count = Atomics.load(control, sharedControlWordIndex.flushCount)
+  const count = Atomics.load(control, sharedCounterIndex.flushCount)
   const at = (count & (flushSamplesMax - 1)) * 2
   flushes[at] = flush.seconds
   flushes[at + 1] = flush.entries
-  Atomics.store(control, sharedControlWordIndex.flushCount, (count + 1) | 0)
+  Atomics.store(control, sharedCounterIndex.flushCount, (count + 1) | 0)
 }
 
 /** Returns a function that tells how long the latest flush took, in seconds; 0 before the first. */
 export function createLastFlushTimeReader({ flushes, control }: PipelineMemory): () => number {
   const values = new Float32Array(flushes)
   const words = new Int32Array(control)
-  return () => values[((Atomics.load(words, sharedControlWordIndex.flushCount) - 1) & (flushSamplesMax - 1)) * 2] ?? 0
+  return () => values[((Atomics.load(words, sharedCounterIndex.flushCount) - 1) & (flushSamplesMax - 1)) * 2] ?? 0
 }
 
 /** Returns a function that reports each flush since its last call, at most the last `flushSamplesMax`. */
@@ -84,7 +84,7 @@ export function createFlushSampleReader({ flushes, control }: PipelineMemory) {
   const words = new Int32Array(control)
   let taken = 0
   return (each: (flush: LogFlushSample) => void): void => {
-    const count = Atomics.load(words, sharedControlWordIndex.flushCount)
+    const count = Atomics.load(words, sharedCounterIndex.flushCount)
     const waiting = Math.min((count - taken) >>> 0, flushSamplesMax)
     for (let left = waiting; left > 0; left--) {
       const at = ((count - left) & (flushSamplesMax - 1)) * 2

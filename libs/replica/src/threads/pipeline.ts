@@ -1,7 +1,7 @@
 /** The apply thread's interface to Raft and the write-ahead log, whether they run in worker threads or in this one. */
 
 import type { ApplyToConsensusMessage, ConsensusToApplyMessage } from './messages.ts'
-import { createFlushSampleReader, type PipelineMemory, sharedControlWordIndex } from './pipeline-memory.ts'
+import { createFlushSampleReader, type PipelineMemory, sharedCounterIndex } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { ThreadWaker } from './wake.ts'
@@ -43,10 +43,10 @@ export function connectPipeline(
     committed,
     /** Whether the disk has room for client writes. */
     get hasRoom() {
-      return Atomics.load(control, sharedControlWordIndex.hasRoom) === 1
+      return Atomics.load(control, sharedCounterIndex.hasRoom) === 1
     },
     /** Cancels the proposals before this sequence number: they are no longer sent to a leader. Takes effect at once. */
-    withdrawBefore: (number: number): void => void Atomics.store(control, sharedControlWordIndex.failedBefore, number),
+    withdrawBefore: (number: number): void => void Atomics.store(control, sharedCounterIndex.failedBefore, number),
     /** Shared flags that cancel single proposals. Like `withdrawBefore`, they take effect at once. */
     withdrawn: new CancelledProposalFlags(memory.withdrawn),
     /** Reports each flush since the last call. */

@@ -21,7 +21,7 @@ export const ringRecordKind = {
 } as const
 
 /** A message of messages.ts. All fields except `data` must survive JSON. */
-export type ControlMessage = { readonly type: string; readonly data?: Uint8Array }
+export type InterThreadMessage = { readonly type: string; readonly data?: Uint8Array }
 
 /** Set on every piece of a message except the last. */
 const moreFlag = 1
@@ -34,7 +34,7 @@ export const proposalRangeRecordBytes = 24
  * Writes messages into a ring: a small one as one record, a large one in pieces as space becomes free. While `isBusy`,
  * no other message can be sent; call `resume` when the ring has space again.
  */
-export class MessageSender<Message extends ControlMessage = never> {
+export class MessageSender<Message extends InterThreadMessage = never> {
   readonly #writer: RingWriter
   #rest: Uint8Array | undefined
   #restKind = 0
@@ -141,7 +141,7 @@ export class MessageSender<Message extends ControlMessage = never> {
 }
 
 /** Reads whole messages from a ring: in place when they are one record, from a copy when they came in pieces. */
-export class MessageReceiver<Message extends ControlMessage = never> {
+export class MessageReceiver<Message extends InterThreadMessage = never> {
   readonly reader: RingReader
   /** These fields describe the message that `next` found. */
   kind = 0
@@ -226,7 +226,7 @@ const fromUtf8 = new TextDecoder()
 const lengthBytes = 4
 
 /** The content of a `control` record. */
-export function encodeControlMessage({ data, ...fields }: ControlMessage): Uint8Array {
+export function encodeControlMessage({ data, ...fields }: InterThreadMessage): Uint8Array {
   const json = toUtf8.encode(JSON.stringify(data === undefined ? fields : { ...fields, data: true }))
   const bytes = new Uint8Array(lengthBytes + json.length + (data?.length ?? 0))
   new DataView(bytes.buffer).setUint32(0, json.length, true)

@@ -4,20 +4,20 @@ import { ClusterError } from '@cluster/prelude'
 import { ReplicaError } from '../errors.ts'
 import type { ConsensusWorkerData } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
-import type { LogLocation, LogWorkerData } from './log-worker.ts'
+import type { LogWorkerData, WalOpenOptions } from './log-worker.ts'
 import { connectPipeline, type Pipeline } from './pipeline.ts'
 import {
   createPipelineMemory,
   defaultRingBufferSizes,
   type RingBufferSizes,
-  sharedControlWordIndex,
+  sharedCounterIndex,
 } from './pipeline-memory.ts'
 import { createThreadWaker, waitForWakeAsync } from './wake.ts'
 
 export type WorkerPipelineOptions = Omit<ConsensusWorkerData, 'role' | 'memory'> & {
   /** The built file of `src/worker.ts`. */
   readonly workerFile: string | URL
-  readonly log: LogLocation
+  readonly log: WalOpenOptions
   readonly sizes?: RingBufferSizes | undefined
   /** Logs a line about other members for the operator. */
   readonly say: (text: string) => void
@@ -75,7 +75,7 @@ export function startWorkerPipeline(options: WorkerPipelineOptions): Pipeline {
     end: async () => {
       isClosing = true
       isEnded = true
-      Atomics.store(control, sharedControlWordIndex.stop, 1)
+      Atomics.store(control, sharedCounterIndex.stop, 1)
       consensusWake.signal()
       logWake.signal()
       const ended = Promise.all(workers.map(({ exited }) => exited))

@@ -6,7 +6,7 @@ import type { ProblemsByTopic } from '../problems.ts'
 import type { MembershipView } from './peers.ts'
 
 /** The peer URLs in this member's settings. */
-export type ConfiguredUrls = {
+export type PeerUrlSettings = {
   readonly own: readonly string[]
   /** The configured peer URLs of all members. */
   readonly all: readonly string[]
@@ -18,7 +18,7 @@ const ownListedUrls = ({ self, members }: MemberList): readonly string[] =>
   members.find(({ id }) => id === self)?.peerUrls ?? []
 
 /** Whether the member list has none of the URLs that this member is configured with. */
-export function hasOwnPeerUrlChanged(list: MemberList, { own }: ConfiguredUrls): boolean {
+export function hasOwnPeerUrlChanged(list: MemberList, { own }: PeerUrlSettings): boolean {
   const listed = ownListedUrls(list)
   return listed.length > 0 && own.length > 0 && !own.some((url) => listed.includes(url))
 }
@@ -27,10 +27,10 @@ export function hasOwnPeerUrlChanged(list: MemberList, { own }: ConfiguredUrls):
  * The peers' URLs from the settings. Empty unless this member's own URL has changed, because settings are often
  * outdated.
  */
-export const configuredPeerUrls = (list: MemberList, configured: ConfiguredUrls): readonly string[] =>
+export const configuredPeerUrls = (list: MemberList, configured: PeerUrlSettings): readonly string[] =>
   hasOwnPeerUrlChanged(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 
 /** The warning of a member whose peer URL has changed, and that reaches no leader. */
-export const changedPeerUrlProblem = (list: MemberList, { own }: ConfiguredUrls): ProblemsByTopic => ({
+export const changedPeerUrlProblem = (list: MemberList, { own }: PeerUrlSettings): ProblemsByTopic => ({
   address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
 })

@@ -1,6 +1,6 @@
 /** The headers that open a stream between members, and the decision to accept it. Format: docs/formats/peer.md. */
 import type { FrameHeaders } from '@cluster/http'
-import { isOlderIncarnation, stripIncarnationForkSuffix } from '../incarnation.ts'
+import { isOlderIncarnation, originalIncarnationId } from '../incarnation.ts'
 import {
   hasLogRegressed,
   type PeerLogLossDetector,
@@ -121,7 +121,7 @@ export function compareIncarnations(
   const theirs = headers['x-incarnation']
   if (headers['x-cluster'] !== clusterId || headers['x-to'] !== self) return undefined
   if (typeof theirs !== 'string' || incarnation === undefined || theirs === incarnation) return undefined
-  if (stripIncarnationForkSuffix(theirs) === stripIncarnationForkSuffix(incarnation)) return 'forked'
+  if (originalIncarnationId(theirs) === originalIncarnationId(incarnation)) return 'forked'
   return isOlderIncarnation(theirs, incarnation) ? 'earlier' : 'later'
 }
 

@@ -10,7 +10,7 @@ import {
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { ProblemsByTopic } from '../problems.ts'
 import { processTimers } from '../timers.ts'
-import { type ConfiguredUrls, changedPeerUrlProblem, configuredPeerUrls, hasOwnPeerUrlChanged } from './addresses.ts'
+import { changedPeerUrlProblem, configuredPeerUrls, hasOwnPeerUrlChanged, type PeerUrlSettings } from './addresses.ts'
 import { peerProtocolName } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
 import { OutgoingStreams } from './outgoing-streams.ts'
@@ -24,7 +24,7 @@ export type SocketTransportOptions = {
   /** The other members' URLs, for a joining member whose log does not list them yet. */
   readonly members?: MembershipView['members'] | undefined
   /** The peer URLs in the settings, by which members with new addresses find each other. */
-  readonly configured?: ConfiguredUrls | undefined
+  readonly configured?: PeerUrlSettings | undefined
   /** The data directory. Without it, what is known about the logs of the peers is lost at a restart. */
   readonly directory?: string | undefined
   /** Logs a line for the operator. */

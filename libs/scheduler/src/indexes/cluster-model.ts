@@ -11,7 +11,7 @@ import { createDirtyUnits, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnitIndex } from './global-units.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
-import { type PreparedUnits, prepareUnits } from './prepare-units.ts'
+import { type BuiltUnitEntries, buildUnitEntries } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
 import { createStoredPlacements, type StoredPlacements } from './stored-placements.ts'
 import { createUnitTable, type UnitTable } from './unit-table.ts'
@@ -40,7 +40,7 @@ export type ClusterModel = {
 export function createClusterModel(
   state: ClusterState,
   policy: Policy,
-  prepared: PreparedUnits = prepareUnits(state.units, policy),
+  prepared: BuiltUnitEntries = buildUnitEntries(state.units, policy),
 ): ClusterModel {
   const machines = createMachineTable(state.machines)
   const dirty = createDirtyUnits()

@@ -68,7 +68,10 @@ export const compareByName = (one: UnitEntry, other: UnitEntry): number =>
   one.rank - other.rank || (one === other ? 0 : compareText(one.unit.name, other.unit.name))
 
 /** The member with the smallest name that passes the test. */
-export function firstByName(members: Iterable<UnitEntry>, test: (entry: UnitEntry) => boolean): UnitEntry | undefined {
+export function findFirstUnitByName(
+  members: Iterable<UnitEntry>,
+  test: (entry: UnitEntry) => boolean,
+): UnitEntry | undefined {
   let first: UnitEntry | undefined
   for (const entry of members) {
     if ((first === undefined || compareByName(entry, first) < 0) && test(entry)) first = entry

@@ -15,7 +15,7 @@ import type { MetadataRequirement } from './shape.ts'
 export type MachineTable = ReturnType<typeof createMachineTable>
 
 /** The machines whose load has changed, with their previous load; `undefined` for a machine that has joined. */
-export type LoadChanges = Map<MachineEntry, number | undefined>
+export type MachineLoadChanges = Map<MachineEntry, number | undefined>
 
 /** The machines that meet one metadata requirement: a flag per rank, and a load index. */
 type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
@@ -35,7 +35,7 @@ export function createMachineTable(machines: readonly Machine[]) {
   let loads = createLoadIndex(capacity)
   const classes = new Map<MetadataRequirement, MachineClass>()
   let classList: readonly MachineClass[] = []
-  let notes: LoadChanges | undefined
+  let notes: MachineLoadChanges | undefined
   const note = (entry: MachineEntry, before: number | undefined): void => {
     if (notes !== undefined && !notes.has(entry)) notes.set(entry, before)
   }
@@ -114,7 +114,7 @@ export function createMachineTable(machines: readonly Machine[]) {
       for (const group of classList) if (group.fits[rank] === 1) group.loads.move(rank, load, entry.load)
     },
     /** Records every later load change in the given map. `undefined` stops the recording. */
-    trackLoads: (given: LoadChanges | undefined): void => {
+    trackLoads: (given: MachineLoadChanges | undefined): void => {
       notes = given
     },
     meets: (machine: MachineEntry, requirement: MetadataRequirement | undefined): boolean =>

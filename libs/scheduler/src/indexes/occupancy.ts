@@ -2,7 +2,13 @@
  * The units on one machine, with counts of the globs that they declare and the globs that match their names. A conflict
  * check takes one lookup per glob of the unit, however many units the machine has.
  */
-import { conflictBetween, firstByName, replacesRelation, type UnitEntry, type UnitsOnMachine } from './entries.ts'
+import {
+  conflictBetween,
+  findFirstUnitByName,
+  replacesRelation,
+  type UnitEntry,
+  type UnitsOnMachine,
+} from './entries.ts'
 
 /** A class, because there are thousands of instances: closures per instance would take ten times the memory. */
 export class MachineOccupancy implements UnitsOnMachine {
@@ -57,7 +63,7 @@ export class MachineOccupancy implements UnitsOnMachine {
 
   firstConflict(entry: UnitEntry): UnitEntry | undefined {
     if (!this.hasConflict(entry)) return undefined
-    return firstByName(this.members, (other) => conflictBetween(entry, other) !== undefined)
+    return findFirstUnitByName(this.members, (other) => conflictBetween(entry, other) !== undefined)
   }
 
   mayReplace(entry: UnitEntry): boolean {
@@ -66,7 +72,7 @@ export class MachineOccupancy implements UnitsOnMachine {
 
   firstReplace(entry: UnitEntry): UnitEntry | undefined {
     if (!this.mayReplace(entry)) return undefined
-    return firstByName(this.members, (other) => replacesRelation(entry, other) !== undefined)
+    return findFirstUnitByName(this.members, (other) => replacesRelation(entry, other) !== undefined)
   }
 
   #count({ shape: { conflicts, replaces, matchedBy } }: UnitEntry, by: number): void {

@@ -8,7 +8,7 @@ import type { UnitEntry } from './entries.ts'
 import { type GlobIndex, indexGlobs } from './glob-index.ts'
 import { createRequirementsInterner, type InternedRequirements, type RequirementsInterner } from './shape.ts'
 
-export type PreparedUnits = {
+export type BuiltUnitEntries = {
   /** In name order. */
   readonly entries: readonly UnitEntry[]
   readonly globs: GlobIndex
@@ -19,8 +19,8 @@ export type PreparedUnits = {
  * Returns the entries in name order, each on the machine that its unit names.
  * @throws SchedulerError scheduler/duplicate-unit
  */
-export function prepareUnits(units: ClusterState['units'], policy: Policy): PreparedUnits {
-  const work = prepareUnitsYielding(units, policy)
+export function buildUnitEntries(units: ClusterState['units'], policy: Policy): BuiltUnitEntries {
+  const work = buildUnitEntriesYielding(units, policy)
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
@@ -30,11 +30,11 @@ export function prepareUnits(units: ClusterState['units'], policy: Policy): Prep
 /** Maximum number of units that are prepared between two yields. */
 export const unitsPerBatch = 1000
 
-/** Like `prepareUnits`, but yields after each batch of units. */
-export function* prepareUnitsYielding(
+/** Like `buildUnitEntries`, but yields after each batch of units. */
+export function* buildUnitEntriesYielding(
   units: ClusterState['units'],
   policy: Policy,
-): Generator<undefined, PreparedUnits, undefined> {
+): Generator<undefined, BuiltUnitEntries, undefined> {
   const sorted = sortByName(units)
   if (sorted.length >= unitsPerBatch) yield
   const globs = globsOf(sorted)

@@ -5,7 +5,7 @@ import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
-import { createUnitEntry, type PreparedUnits } from './prepare-units.ts'
+import { type BuiltUnitEntries, createUnitEntry } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
 import { createSortedUnitSet } from './sorted-entries.ts'
 
@@ -13,7 +13,7 @@ export type UnitTable = ReturnType<typeof createUnitTable>
 
 /** @param reshape called when a unit's interned requirements must change; it has to call `change`, which sets them */
 export function createUnitTable(
-  { entries, globs, shapes }: PreparedUnits,
+  { entries, globs, shapes }: BuiltUnitEntries,
   policy: Policy,
   reshape: (entry: UnitEntry, before: InternedRequirements, change: () => void) => void,
 ) {

@@ -7,7 +7,7 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import {
   compareByName,
   conflictBetween,
-  firstByName,
+  findFirstUnitByName,
   type MachineEntry,
   replacesRelation,
   type UnitEntry,
@@ -160,7 +160,7 @@ export const conflictVerdict = (entry: UnitEntry, other: UnitEntry): PlacementVe
 export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
   if (policy.conflicts === 'each-its-own') return units.firstConflict(entry)
   if (!units.hasConflict(entry)) return undefined
-  return firstByName(
+  return findFirstUnitByName(
     units.members,
     (other) => !other.isGlobal && compareByName(other, entry) < 0 && conflictBetween(entry, other) !== undefined,
   )

@@ -5,7 +5,7 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import {
-  firstByName,
+  findFirstUnitByName,
   type MachineEntry,
   machineOfDependents,
   replacesRelation,
@@ -42,7 +42,7 @@ export function moveReplacedUnits(draft: DraftPlan): boolean {
 
 function replacedBy(entry: UnitEntry, { units }: MachineEntry): UnitEntry | undefined {
   if (!units.has(entry) || !units.mayReplace(entry)) return undefined
-  return firstByName(units.members, (other) => replacesRelation(entry, other) === 'replaced-by')
+  return findFirstUnitByName(units.members, (other) => replacesRelation(entry, other) === 'replaced-by')
 }
 
 function moveGroup(draft: DraftPlan, entry: UnitEntry, by: UnitEntry, from: MachineEntry): boolean {

@@ -1,7 +1,7 @@
 /** The agent's decision about which units its machine should have. Rules: docs/rules/fleet.md §6.1. */
 import { compareByName, type UnitEntry } from '../indexes/entries.ts'
 import { MachineOccupancy } from '../indexes/occupancy.ts'
-import { prepareUnits } from '../indexes/prepare-units.ts'
+import { buildUnitEntries } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { hasMetadata } from './metadata.ts'
@@ -38,7 +38,7 @@ export function targetUnits(
   if (isUnregistered && policy.unknownOwnMachine === 'keep-units') return { units: [], refused: [], isCertain: false }
   // fleet reads a directory without the machine's record as a machine with ID "" and no metadata.
   const own = isUnregistered ? { id: '', metadata: {} } : machine
-  const { entries: candidates } = prepareUnits(
+  const { entries: candidates } = buildUnitEntries(
     units.filter((unit) => belongsOn(unit, own)),
     policy,
   )

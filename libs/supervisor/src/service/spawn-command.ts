@@ -44,7 +44,7 @@ const failed = (status: number, message: string): SpawnOutcome => ({
 })
 
 /** The default PATH, also used to look up commands without a slash. */
-export const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+export const defaultExecSearchPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   const { service, command } = request
@@ -185,7 +185,8 @@ function workingDirectoryOf({ workingDirectory }: ServiceDefinition, home: strin
 }
 
 function findExecutable(path: string, searchPath: readonly string[], environment: Environment): string | undefined {
-  const places = searchPath.length > 0 ? searchPath : (environment.get('PATH') ?? defaultPath).split(delimiter)
+  const places =
+    searchPath.length > 0 ? searchPath : (environment.get('PATH') ?? defaultExecSearchPath).split(delimiter)
   const candidates = path.startsWith('/') ? [path] : places.map((place) => join(place, path))
   return candidates.find((candidate) => isExecutable(candidate))
 }

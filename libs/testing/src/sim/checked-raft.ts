@@ -9,7 +9,7 @@ import {
   type Ready,
 } from '@cluster/raft'
 import { hasMajority, type RaftInvariantChecker } from './checker.ts'
-import { LeaderEvidence } from './leader-evidence.ts'
+import { LeaderQuorumChecker } from './leader-evidence.ts'
 import { violated } from './violation.ts'
 
 export type RaftObserver = {
@@ -22,7 +22,7 @@ export type RaftObserver = {
 
 type VoteRequest = Extract<Message, { type: 'request-vote' | 'request-pre-vote' }>
 
-export class CheckedRaft extends Raft {
+export class InvariantCheckedRaft extends Raft {
   readonly #observer: RaftObserver
   readonly #checker: RaftInvariantChecker
   readonly #electionTicks: number
@@ -30,7 +30,7 @@ export class CheckedRaft extends Raft {
   /** The status after the previous input. */
   #last: RaftStatus
   /** The follower responses that this member received in its latest term as leader, to check its decisions against. */
-  #evidence: LeaderEvidence | undefined
+  #evidence: LeaderQuorumChecker | undefined
   /** The members that have granted their vote in the current term. */
   readonly #granted = new Set<MemberId>()
   /** The highest index that this member has acknowledged in the current term. */
@@ -39,7 +39,7 @@ export class CheckedRaft extends Raft {
   /** The pending ReadIndex requests, each with the commit index at its start and, on a leader, the responses so far. */
   readonly #reads = new Map<
     number,
-    { readonly committedIndex: number; readonly evidence: LeaderEvidence | undefined }
+    { readonly committedIndex: number; readonly evidence: LeaderQuorumChecker | undefined }
   >()
   /** The index that must be applied before the next membership change: the previous one, or the start of the term. */
   #changeAfter = 0
@@ -61,7 +61,7 @@ export class CheckedRaft extends Raft {
     this.#checkConfiguration(this.#last)
   }
 
-  get #leading(): LeaderEvidence | undefined {
+  get #leading(): LeaderQuorumChecker | undefined {
     return this.role.kind === 'leader' ? this.#evidence : undefined
   }
 
@@ -236,7 +236,7 @@ export class CheckedRaft extends Raft {
       violated('a vote is durable before it counts', `${this.id} leads in term ${role.term}`)
     if (this.#evidence !== undefined)
       this.#observer.reach(`a leader of ${configuration.voters.length} is elected again`)
-    this.#evidence = new LeaderEvidence(this.id, role.term)
+    this.#evidence = new LeaderQuorumChecker(this.id, role.term)
     this.#checker.elected(this, status)
     this.#observer.onElected(this)
   }

@@ -17,7 +17,7 @@ type Read = {
   readonly configurationAt: number
 }
 
-export class LeaderEvidence {
+export class LeaderQuorumChecker {
   readonly term: number
   readonly #id: string
   readonly #followers = new Map<string, Follower>()

@@ -4,7 +4,7 @@
  * and the state machine has its own thread.
  */
 import type { Entry, Message, Raft, Ready, Snapshot } from '@cluster/raft'
-import { CheckedRaft } from './checked-raft.ts'
+import { InvariantCheckedRaft } from './checked-raft.ts'
 import type { RaftInvariantChecker } from './checker.ts'
 import { Disk } from './disk.ts'
 import type { SimulationEnvironment } from './world.ts'
@@ -60,7 +60,7 @@ export class Server {
     const { snapshot, hardState, entries } = this.#disk
     this.#boots += 1
     this.commands = snapshot === undefined ? [] : numbersIn(snapshot.data)
-    this.#raft = new CheckedRaft(
+    this.#raft = new InvariantCheckedRaft(
       { id: this.id, random: world.random, snapshot, hardState, entries, ...world.faults.settings },
       { checker, reach: world.reach, onElected: () => this.#environment.elected(this) },
     )

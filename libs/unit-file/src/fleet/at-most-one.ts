@@ -28,7 +28,7 @@ export function readAtMostOne(unitName: string, options: readonly UnitOption[]):
     containers: service
       .filter(({ name }) => name.startsWith('ExecStart'))
       .flatMap(({ value }) => findContainerRunCommands(value.replace(/\\\n/g, ' ')))
-      .flatMap((run) => namedContainer(unitName, run) ?? []),
+      .flatMap((run) => findNamedContainer(unitName, run) ?? []),
   }
 }
 
@@ -46,7 +46,7 @@ export function stopTimeoutToGraceMs(timeout: string): number | undefined {
 }
 
 /** The container client (docker, podman) and `--name` of a run command, if the name is known statically. */
-export function namedContainer(
+export function findNamedContainer(
   unitName: string,
   run: ContainerRunCommand,
 ): AtMostOneSettings['containers'][number] | undefined {

@@ -8,9 +8,9 @@ import { isValidUtf8 } from '../syntax/byte-text.ts'
 import { knownOption, knownOptions } from '../syntax/known-options.ts'
 import {
   type AssignmentBlock,
-  type HeaderBlock,
   type InvalidLineBlock,
   isComment,
+  type SectionHeaderBlock,
   type UnitFile,
   type UnitFileBlock,
 } from '../syntax/source.ts'
@@ -126,7 +126,7 @@ const isMeantAsXFleet = (name: string): boolean =>
   (/^x?fleet$/i.test(name.replaceAll(/[^a-z]/gi, '')) ||
     editDistance(name.toLowerCase(), 'x-fleet', { swap: 1, atMost: 1 }) <= 1)
 
-function misspeltSection(block: HeaderBlock): readonly SyntaxProblem[] {
+function misspeltSection(block: SectionHeaderBlock): readonly SyntaxProblem[] {
   if (!isMeantAsXFleet(block.name)) return []
   const message = `section [${block.name}] is not [X-Fleet]: nothing in it has an effect`
   const remedy = 'write [X-Fleet]'

@@ -8,13 +8,13 @@ import { escapeBusLabel } from '../names/escape.ts'
 import { baseName, isPathLengthValid, parentPath, simplifyPath } from '../names/path-text.ts'
 import { placeholderSpecifierContext, type SpecifierContext } from '../names/specifiers.ts'
 import {
-  instantiateLike,
   isLoadableName,
   mangleUnitName,
   mangleWarnings,
   parseUnitName,
   templateOf,
   unitNameParts,
+  withInstanceFrom,
 } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
@@ -27,11 +27,11 @@ import { errnoText, type InstallFailure, installFailureMessage } from './install
 import {
   expandInstallWord,
   hasUnitFile,
-  type InstallContext,
   type InstallInfo,
+  type InstallRunState,
   locateUnit,
-  lookupOnlyContext,
-  nameForSpecifiers,
+  lookupOnlyState,
+  nameWithDefaultInstance,
   resolveInstallInfo,
   resolveNamedUnit,
 } from './install-info.ts'
@@ -221,7 +221,7 @@ const onStates = wordSet('enabled enabled-runtime static alias indirect generate
 const nothingToInstall =
   'The unit files have no installation config (WantedBy=, RequiredBy=, Also= or Alias= in [Install], DefaultInstance= in a template), so there is nothing to enable.'
 
-type Run = InstallContext & {
+type Run = InstallRunState & {
   /** The directory in which symlinks are created. */
   readonly directory: string
   readonly links: Map<string, string>
@@ -293,7 +293,7 @@ function readNames(run: Run, names: readonly string[], operation: string): Resul
  */
 function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   for (const name of names.filter((typed) => typed.endsWith('.service') && !typed.startsWith('/'))) {
-    const places = lookupOnlyContext(run)
+    const places = lookupOnlyState(run)
     const found = resolveNamedUnit(places, name, 'vendor-only')
     if (found.ok || found.error === 'missing' || found.error === 'alias-or-link') continue
     return [...places.remarks, `Failed to look up unit file state: ${errnoText(found.error)}`]
@@ -358,7 +358,7 @@ function applyAliases(run: Run, info: InstallInfo, path: string): Applied {
 function applyDependencies(run: Run, info: InstallInfo, suffix: 'wants' | 'requires'): Applied {
   const words = suffix === 'wants' ? info.wantedBy : info.requiredBy
   if (words.length === 0) return ok(0)
-  const name = nameForSpecifiers(info)
+  const name = nameWithDefaultInstance(info)
   if (info.defaultInstance !== undefined) {
     const instance = name === info.name ? err('invalid' as const) : locateUnit(run, name)
     if (!instance.ok) return fail(run, errnoText(instance.error))
@@ -390,7 +390,7 @@ function verifyAlias(run: Run, alias: string, { name }: InstallInfo): Result<str
     const fits = isValidDependencySymlink(alias.slice(slash + 1), name, wanting.value.kind === 'template')
     return fits ? ok(alias) : cannot(alias)
   }
-  const filled = instantiateLike(alias, name)
+  const filled = withInstanceFrom(alias, name)
   const refusal = validateAlias(filled, name)
   if (refusal?.kind === 'circle') return ok(undefined)
   return refusal === undefined ? ok(filled) : cannot(filled)
@@ -430,7 +430,7 @@ function stateOf(run: Run, name: string, info: InstallInfo): UnitFileState {
   if (unitNameParts(info.name)?.kind !== 'instance' && baseName(path) !== name) return 'alias'
   if (generatorDirectories.includes(directory)) return 'generated'
   if (directory === transientDirectory) return 'transient'
-  const known = new Set([info.name, ...info.aliases, nameForSpecifiers(info)])
+  const known = new Set([info.name, ...info.aliases, nameWithDefaultInstance(info)])
   const enabled = stateByLinks(run, info, (link) => known.has(link))
   if (enabled !== undefined) return enabled
   // A symlink under a name that [Install] does not mention means that an administrator enabled the unit manually.

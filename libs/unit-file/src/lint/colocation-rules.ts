@@ -10,7 +10,7 @@ import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName, templateOf } from '../names/unit-name.ts'
 import { findTriggeredUnit } from './dependency-rules.ts'
 import type { CrossUnitFinding, LintFix, RuleFinding } from './finding.ts'
-import { fleetOptionsOf } from './fleet-rules.ts'
+import { unitXFleetOptions } from './fleet-rules.ts'
 import { type DependencyName, dependenciesOf, type LintedUnit, lastSectionHeader, sectionRange } from './linted-unit.ts'
 import { addLineFix, createFix, insertBelow, valueLocation } from './ranges.ts'
 import type { LintedUnitSet, LintRules } from './rule.ts'
@@ -56,7 +56,7 @@ function* separated({ units }: LintedUnitSet): Iterable<CrossUnitFinding> {
   /** A unit's `[X-Fleet]` requirements. The first call also groups the unit with its `MachineOf=` peers. */
   const asks = (name: string, unit: LintedUnit): FleetRequirements =>
     getOrCreate(askedFor, name, () => {
-      const asked = readRequirements(name, fleetOptionsOf(unit))
+      const asked = readRequirements(name, unitXFleetOptions(unit))
       for (const peer of asked.machineOf) groups.join(name, peer)
       if (asked.machineId !== undefined) groups.join(name, `machine ${asked.machineId}`)
       return asked
@@ -118,7 +118,7 @@ const peerFor = (unit: string, instance: string): string =>
 function peerFix(unit: LintedUnit, written: string): LintFix | undefined {
   const { main } = unit
   const option = { section: 'X-Fleet', name: 'MachineOf', value: written }
-  const isRefused = checkRequirements(unit.name, [...fleetOptionsOf(unit), option]).some(
+  const isRefused = checkRequirements(unit.name, [...unitXFleetOptions(unit), option]).some(
     ({ severity }) => severity === 'error',
   )
   const last = main?.source.blocks.at(-1)

@@ -8,7 +8,7 @@ import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { countArgsBeforeImage, isContainerClient } from '../values/container-run.ts'
 import { parseExecLine } from '../values/exec-line.ts'
 import { uncapitalize } from '../values/unit-message.ts'
-import type { LintContext, RuleFinding } from './finding.ts'
+import type { LintTargetFacts, RuleFinding } from './finding.ts'
 import {
   dependencyNames,
   effectiveAssignments,
@@ -103,7 +103,11 @@ function* unknownEscapes(block: LintedAssignment['block']): Iterable<RuleFinding
 /** Where systemd looks for a program without a path. */
 const programFolders = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin']
 
-function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: LintContext): Iterable<RuleFinding> {
+function* missingPrograms(
+  file: LintedFile,
+  unit: LintedUnit,
+  { isExecutable }: LintTargetFacts,
+): Iterable<RuleFinding> {
   if (isExecutable === undefined || unit.parts?.kind === 'template') return
   const section = typeSpecificSectionName(unit.type)
   if (['RootDirectory', 'RootImage', 'ExecSearchPath'].some((key) => effectiveValue(unit, section, key) !== undefined))
@@ -128,7 +132,7 @@ function* missingPrograms(file: LintedFile, unit: LintedUnit, { isExecutable }: 
 const shells = new Set(['sh', 'bash', 'dash', 'ash', 'zsh', 'ksh', 'busybox'])
 
 /** The script of `sh -c '…'`; undefined for any other command. */
-export function shellScriptOf({ program, args }: CommandTokens): WordToken | undefined {
+export function findInlineShellScript({ program, args }: CommandTokens): WordToken | undefined {
   const isEnv = baseName(program) === 'env'
   const shell = isEnv ? (args.find(({ word }) => !/^-|=/.test(word))?.word ?? '') : program
   if (!shells.has(baseName(shell))) return undefined
@@ -140,7 +144,7 @@ const isQuoted = ({ raw }: WordToken): boolean => /^["']/.test(raw)
 
 function* shellSyntax(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   for (const { block, key, command } of eachCommand(file)) {
-    if (shellScriptOf(command) !== undefined) continue
+    if (findInlineShellScript(command) !== undefined) continue
     const found = command.args.find((word) => !isQuoted(word) && isOperator(word.raw))
     if (found !== undefined) {
       yield {
@@ -197,7 +201,7 @@ function* variables(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
   const known = variablesOf(unit)
   for (const { block, command } of eachCommand(file)) {
     if (command.prefixes.includes(':')) continue
-    const script = shellScriptOf(command)
+    const script = findInlineShellScript(command)
     for (const word of command.args) {
       if (word === script) yield* scriptVariables(block, word, known)
       else yield* wordVariables(word, known, command)
@@ -249,7 +253,7 @@ function* wordVariables(word: WordToken, known: Variables, command: CommandToken
     }
   }
   // A word with spaces is probably a script, whose `$` is meant for the shell.
-  if (shellScriptOf(command) !== undefined || /\s/.test(text)) return
+  if (findInlineShellScript(command) !== undefined || /\s/.test(text)) return
   const glued = /(?:^|[^\\])\$([A-Za-z_]\w*)/.exec(text)
   const name = glued?.[1]
   if (glued === null || name === undefined || whole !== undefined) return
@@ -287,7 +291,7 @@ const formatsInScript = new RegExp(
 function formatsOf(command: CommandTokens): readonly Format[] {
   const whole = (word: WordToken | undefined): readonly Format[] =>
     word === undefined ? [] : [{ word, from: 0, to: word.raw.length }]
-  const script = shellScriptOf(command)
+  const script = findInlineShellScript(command)
   if (script !== undefined) {
     return [...script.raw.matchAll(formatsInScript)].map(({ index, 0: text }) => ({
       word: script,

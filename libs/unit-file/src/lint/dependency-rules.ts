@@ -4,7 +4,7 @@ import { isUnitName, templateOf, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, wordList, wordSet } from '../syntax/words.ts'
 import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { compareByPosition } from './collector.ts'
-import type { CrossUnitFinding, LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
+import type { CrossUnitFinding, LintFix, LintRange, LintTargetFacts, RuleFinding } from './finding.ts'
 import { isCommonHostUnit } from './installed-units.ts'
 import {
   type DependencyName,
@@ -109,7 +109,7 @@ function isOrderedAnyway(unit: LintedUnit, name: string): boolean {
   return /^(?:socket|timer|path)$/.test(unit.type) && name.startsWith(`${stem}.`)
 }
 
-function* missingOrder(unit: LintedUnit, _context: LintContext, set: LintedUnitSet): Iterable<RuleFinding> {
+function* missingOrder(unit: LintedUnit, _context: LintTargetFacts, set: LintedUnitSet): Iterable<RuleFinding> {
   const ordered = dependencyNames(unit, 'After', 'Before')
   const own = unit.loadedName ?? unit.name
   const isHere = (name: string): boolean => set.units.some(({ loadedName }) => loadedName === name)
@@ -270,7 +270,7 @@ function cycleFrom(
   return undefined
 }
 
-function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
+function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
   if (unitExists === undefined) return
   for (const unit of units) {
     if (unit.parts?.kind === 'template') continue
@@ -291,7 +291,7 @@ function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintCont
 export const containsUnit = (name: string, names: ReadonlySet<string>): boolean =>
   names.has(name) || names.has(templateOf(name) ?? name)
 
-function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
+function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
   for (const unit of units) {
     const { main } = unit
     const trigger = findTriggeredUnit(unit)

@@ -41,7 +41,7 @@ export type LintFile = {
 }
 
 /** Information about the target machines that the files do not contain. */
-export type LintContext = {
+export type LintTargetFacts = {
   /** The oldest systemd of the machines that the units are for; 252 unless given. */
   readonly systemdVersion?: number | undefined
   /**

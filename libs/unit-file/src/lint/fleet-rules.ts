@@ -1,6 +1,6 @@
 /** Lint rules for units in a cluster: UF112 to UF118, UF130. Rules: docs/rules/fleet.md §2.5 to §2.8; fleet 1.0. */
 
-import { defaultGraceMs, isStopTimeoutKey, namedContainer, stopTimeoutToGraceMs } from '../fleet/at-most-one.ts'
+import { defaultGraceMs, findNamedContainer, isStopTimeoutKey, stopTimeoutToGraceMs } from '../fleet/at-most-one.ts'
 import { knownFleetKeys } from '../fleet/fleet-options.ts'
 import { matchGlob } from '../fleet/go-glob.ts'
 import { blockToUnitOption } from '../fleet/read-options.ts'
@@ -12,7 +12,7 @@ import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
 import { containsUnit, findTriggeredUnit } from './dependency-rules.ts'
-import type { CrossUnitFinding, LintContext, RuleFinding } from './finding.ts'
+import type { CrossUnitFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import {
   dependencyNames,
   isSettingTrue,
@@ -55,7 +55,7 @@ const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] 
   requirements.flatMap(({ block }) => blockToUnitOption(block) ?? [])
 
 /** The [X-Fleet] options of a unit. */
-export const fleetOptionsOf = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
+export const unitXFleetOptions = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
 
 function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
   const all = requirementsIn(unit)
@@ -91,7 +91,7 @@ function* sizes(unit: LintedUnit): Iterable<RuleFinding> {
 function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
   const name = unit.loadedName ?? unit.name
   const setting = requirementsIn(unit).findLast(({ block }) => block.key === 'AtMostOne')
-  if (setting === undefined || !hasAtMostOne(name, fleetOptionsOf(unit))) return
+  if (setting === undefined || !hasAtMostOne(name, unitXFleetOptions(unit))) return
   if (unit.type !== 'service') {
     const message = `AtMostOne= stops ${unit.name}, but no service that it starts or that uses it`
     yield { id: 'UF130', ...valueLocation(setting), message, remedy: 'write AtMostOne=true in that service' }
@@ -116,7 +116,7 @@ function* atMostOne(unit: LintedUnit): Iterable<RuleFinding> {
     const outside = findContainerRunCommands(command.value).filter(
       (run) => containerRunOptionValue(run, 'cgroups') !== 'split',
     )
-    if (outside.every((run) => namedContainer(name, run) !== undefined)) continue
+    if (outside.every((run) => findNamedContainer(name, run) !== undefined)) continue
     const message = 'AtMostOne= cannot kill a container whose name it does not know'
     yield {
       id: 'UF130',
@@ -155,7 +155,7 @@ function* unpinnedPaths(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
-function* sidekicks(unit: LintedUnit, _context: LintContext, set: LintedUnitSet): Iterable<RuleFinding> {
+function* sidekicks(unit: LintedUnit, _context: LintTargetFacts, set: LintedUnitSet): Iterable<RuleFinding> {
   // A unit with only Wants= is meant to keep running without its peer.
   const bound = dependencyNames(unit, 'BindsTo', 'Requires', 'PartOf', 'Requisite', 'BindTo', 'Wants', 'Upholds')
   const ordered = dependencyNames(unit, 'After', 'Before')
@@ -214,7 +214,7 @@ function peersOf(unit: LintedUnit): readonly Peer[] {
   })
 }
 
-function* peers({ units, names }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
+function* peers({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
   const byName = new Map(units.map((unit) => [unit.loadedName ?? unit.name, unit]))
   const reported = new Set<LintedUnit>()
   for (const unit of units) {
@@ -264,7 +264,7 @@ function findMachineOfCycle(
 /** Whether a glob targets instances of this unit's own template, as `web@*` does for `web@.service`. */
 const isOfItsKind = (glob: string, { parts }: LintedUnit): boolean => glob.startsWith(`${parts?.prefix ?? ''}@`)
 
-function* unmatchedGlobs({ units }: LintedUnitSet, { unitExists }: LintContext): Iterable<CrossUnitFinding> {
+function* unmatchedGlobs({ units }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
   for (const unit of units) {
     for (const requirement of requirementsIn(unit)) {
       const globsFor = (name: string): readonly string[] => {

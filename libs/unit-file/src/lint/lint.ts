@@ -12,7 +12,7 @@ import { commandRules } from './command-rules.ts'
 import { containerRules } from './container-rules.ts'
 import { dependencyRules } from './dependency-rules.ts'
 import { fileRules } from './file-rules.ts'
-import type { LintContext, LintFile, LintFinding, RuleFinding } from './finding.ts'
+import type { LintFile, LintFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import { applyFixes } from './fix.ts'
 import { fleetRules } from './fleet-rules.ts'
 import {
@@ -46,7 +46,7 @@ const topics: readonly LintRules[] = [
  * Lints one file in isolation and returns the findings by position. Checks that need other units, or a drop-in's main
  * file, are skipped.
  */
-export const lintUnit = (file: LintFile, context: LintContext = {}): readonly LintFinding[] =>
+export const lintUnit = (file: LintFile, context: LintTargetFacts = {}): readonly LintFinding[] =>
   reportOn([parseLintedFile(file)], context, { together: false, findingsMax: Infinity }).findings
 
 /**
@@ -57,7 +57,7 @@ export const lintUnit = (file: LintFile, context: LintContext = {}): readonly Li
  *
  * @param files units and drop-ins; if two units have the same name, references resolve to the first
  */
-export const lintUnits = (files: readonly LintFile[], context: LintContext = {}): readonly LintFinding[] =>
+export const lintUnits = (files: readonly LintFile[], context: LintTargetFacts = {}): readonly LintFinding[] =>
   reportOn(files.map(parseLintedFile), context, { together: true, findingsMax: Infinity }).findings
 
 /** Limits on what lint reads and reports. The defaults suit a service that accepts untrusted files. */
@@ -79,7 +79,11 @@ export type LintReport = {
 }
 
 /** Like `lintUnits`, but with limits that bound time and memory per file. `omissions` says what was left out. */
-export function lintReport(files: readonly LintFile[], context: LintContext = {}, limits: LintLimits = {}): LintReport {
+export function lintReport(
+  files: readonly LintFile[],
+  context: LintTargetFacts = {},
+  limits: LintLimits = {},
+): LintReport {
   const { findingsMax = 200, sizeBytesMax = 4 * 1024 * 1024, linesMax = 20_000 } = limits
   const tooLarge = files.flatMap((file): OmittedFindings[] => {
     const why = whyTooLarge(file, sizeBytesMax, linesMax)
@@ -103,7 +107,7 @@ const indexOfNewline = (text: string | Uint8Array, from: number): number =>
 
 function reportOn(
   files: readonly LintedFile[],
-  context: LintContext,
+  context: LintTargetFacts,
   { together, findingsMax }: { readonly together: boolean; readonly findingsMax: number },
 ): LintReport {
   const collector = createFindingCollector(findingsMax)
@@ -183,7 +187,7 @@ const fixesMax = 10_000
  */
 export function fixUnit(
   file: LintFile,
-  context?: LintContext,
+  context?: LintTargetFacts,
   isWanted?: (finding: LintFinding) => boolean,
 ): { readonly text: LintFile['text']; readonly fixed: readonly LintFinding[] } {
   const { files, fixed } = fixUnits([file], context, isWanted)
@@ -197,7 +201,7 @@ export function fixUnit(
  */
 export function fixUnits(
   files: readonly LintFile[],
-  context: LintContext = {},
+  context: LintTargetFacts = {},
   isWanted: (finding: LintFinding) => boolean = () => true,
 ): FixedFiles {
   let current = files

@@ -6,10 +6,10 @@ import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifie
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { decodeBytes } from '../syntax/byte-text.ts'
 import { type KnownOption, knownOption } from '../syntax/known-options.ts'
-import { type AssignmentBlock, type HeaderBlock, parseUnitFile, type UnitFileBlock } from '../syntax/source.ts'
+import { type AssignmentBlock, parseUnitFile, type SectionHeaderBlock, type UnitFileBlock } from '../syntax/source.ts'
 import { unquotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
 import { sectionsForUnitType } from '../systemd/read-systemd.ts'
-import type { ExpandWord } from '../values/exec-line.ts'
+import type { SpecifierExpander } from '../values/exec-line.ts'
 import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
 import type { ParsedValue } from '../values/value-parser.ts'
@@ -45,7 +45,7 @@ export type LintedUnit = {
   /** The assignments by `Section.Key`. */
   readonly byKey: ReadonlyMap<string, readonly LintedAssignment[]>
   /** Expands specifiers as for an instance named `i`. Use the result only for comparison, never in a fix. */
-  readonly expand: ExpandWord
+  readonly expand: SpecifierExpander
   /** The unit's name, with the instance `i` for a template; absent if the name is invalid. */
   readonly loadedName?: string | undefined
 }
@@ -98,7 +98,8 @@ export function assembleLintedUnit(
   const loadedName = parts?.kind === 'template' ? `${parts.prefix}@i.${parts.type}` : parts?.name
   const assignments = mainFileAndDropIns({ main, dropIns }).flatMap((file) => file.assignments)
   const byKey = groupBy(assignments, ({ section, key }) => `${section}.${key}`)
-  const expand: ExpandWord = (word) => expandSpecifiers(loadedName ?? 'a.service', word, placeholderSpecifierContext)
+  const expand: SpecifierExpander = (word) =>
+    expandSpecifiers(loadedName ?? 'a.service', word, placeholderSpecifierContext)
   return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }
 }
 
@@ -190,6 +191,8 @@ export const installTargetsOf = (unit: LintedUnit): readonly string[] =>
 
 /** The position for a finding about a missing setting: the section's header, or else the first line. */
 export function sectionRange({ source }: LintedFile, section: string): LintRange {
-  const header = source.blocks.find((block): block is HeaderBlock => block.kind === 'header' && block.name === section)
+  const header = source.blocks.find(
+    (block): block is SectionHeaderBlock => block.kind === 'header' && block.name === section,
+  )
   return header === undefined ? startOfFile : blockTextRange(header)
 }

@@ -5,7 +5,7 @@ import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
 import { relaxedEscapeWordSyntax } from '../syntax/words.ts'
 import { sectionsForUnitType } from '../systemd/read-systemd.ts'
-import { shellScriptOf } from './command-rules.ts'
+import { findInlineShellScript } from './command-rules.ts'
 import type { LintFix, LintRange, RuleFinding } from './finding.ts'
 import type { LintedFile } from './linted-unit.ts'
 import { keyRange, rangeWithinBlock, replaceRange, valueRange } from './ranges.ts'
@@ -61,7 +61,7 @@ function pastedInValue(block: AssignmentBlock): readonly Pasted[] {
     return tokenizeValue(block, relaxedEscapeWordSyntax).flatMap((word) => pastedIn(word, false))
   }
   return tokenizeExec(block).flatMap((command) => {
-    const script = shellScriptOf(command)
+    const script = findInlineShellScript(command)
     return [command.first, ...command.args].flatMap((word) => pastedIn(word, word === script))
   })
 }

@@ -2,15 +2,15 @@
 import { getOrCreate } from '@cluster/prelude'
 import {
   type AssignmentBlock,
-  type HeaderBlock,
   type InvalidLineBlock,
   isComment,
   type Position,
+  type SectionHeaderBlock,
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import type { LintFix, LintRange, TextEdit } from './finding.ts'
 
-type LogicalBlock = AssignmentBlock | HeaderBlock | InvalidLineBlock
+type LogicalBlock = AssignmentBlock | SectionHeaderBlock | InvalidLineBlock
 
 const byteOrderMark = '\ufeff'
 

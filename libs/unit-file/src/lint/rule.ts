@@ -1,5 +1,5 @@
 /** The three kinds of lint rules: for one file, for one unit, and for all units. */
-import type { CrossUnitFinding, LintContext, RuleFinding } from './finding.ts'
+import type { CrossUnitFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
 
 /** All units among the files. */
@@ -13,9 +13,9 @@ export type LintedUnitSet = {
 /** The rules of one topic. catalogue.ts lists the findings that they report. */
 export type LintRules = {
   /** Each checks one file; `unit` is the unit that the file belongs to. */
-  readonly file?: readonly ((file: LintedFile, unit: LintedUnit, context: LintContext) => Iterable<RuleFinding>)[]
+  readonly file?: readonly ((file: LintedFile, unit: LintedUnit, context: LintTargetFacts) => Iterable<RuleFinding>)[]
   /** Each checks one unit with its drop-ins applied; `set` gives access to the other units. */
-  readonly unit?: readonly ((unit: LintedUnit, context: LintContext, set: LintedUnitSet) => Iterable<RuleFinding>)[]
+  readonly unit?: readonly ((unit: LintedUnit, context: LintTargetFacts, set: LintedUnitSet) => Iterable<RuleFinding>)[]
   /** Each checks all files together. */
-  readonly set?: readonly ((set: LintedUnitSet, context: LintContext) => Iterable<CrossUnitFinding>)[]
+  readonly set?: readonly ((set: LintedUnitSet, context: LintTargetFacts) => Iterable<CrossUnitFinding>)[]
 }

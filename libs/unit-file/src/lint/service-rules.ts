@@ -8,7 +8,7 @@ import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
 import type { BadUnitSettingKind } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
-import type { LintContext, RuleFinding } from './finding.ts'
+import type { LintTargetFacts, RuleFinding } from './finding.ts'
 import {
   effectiveAssignments,
   effectiveValue,
@@ -201,7 +201,7 @@ function* serviceTypes(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
-function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
+function* movedKeys(unit: LintedUnit, { systemdVersion = 252 }: LintTargetFacts): Iterable<RuleFinding> {
   for (const { section, key, block, option, path, value } of unit.assignments) {
     const isMoved = section === 'Service' && option.replacedBy?.endsWith(' in [Unit]') === true
     if (!isMoved) continue

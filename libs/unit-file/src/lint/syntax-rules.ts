@@ -7,16 +7,16 @@ import { isRemovedOption, knownOption, knownOptions } from '../syntax/known-opti
 import {
   type AssignmentBlock,
   endsInBackslash,
-  type HeaderBlock,
   type InvalidLineBlock,
   isComment,
   type PhysicalLine,
+  type SectionHeaderBlock,
   stripWhitespace,
   type UnitFileBlock,
 } from '../syntax/source.ts'
 import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import type { LintId } from './catalogue.ts'
-import type { LintContext, LintFix, LintRange, RuleFinding } from './finding.ts'
+import type { LintFix, LintRange, LintTargetFacts, RuleFinding } from './finding.ts'
 import { isKeyNewerThan252, versionIntroducingKey } from './keys-since.ts'
 import { isValidValue, type LintedFile, type LintedUnit, lastSectionHeader } from './linted-unit.ts'
 import { nameOfCharacter } from './lookalike-rules.ts'
@@ -180,7 +180,7 @@ function* longLines({ source }: LintedFile): Iterable<RuleFinding> {
 /** Suggestions are slow to compute, so only this many unknown keys per file get one. */
 const suggestionsMax = 500
 
-function* unknownKeys(file: LintedFile, _unit: LintedUnit, context: LintContext): Iterable<RuleFinding> {
+function* unknownKeys(file: LintedFile, _unit: LintedUnit, context: LintTargetFacts): Iterable<RuleFinding> {
   const { systemdVersion = 252 } = context
   let suggestions = 0
   const own = sectionsForUnitType(file.type)
@@ -269,7 +269,7 @@ const looksLikeContinuation = (block: UnitFileBlock | undefined): boolean =>
     /^[ \t]/.test(block.lines[0]?.text ?? '') &&
     knownOption(block.section ?? '', block.key) === undefined)
 
-function* commentInside(block: AssignmentBlock | InvalidLineBlock | HeaderBlock): Iterable<RuleFinding> {
+function* commentInside(block: AssignmentBlock | InvalidLineBlock | SectionHeaderBlock): Iterable<RuleFinding> {
   const first = block.lines.findIndex(({ text }, index) => index > 0 && isComment(text))
   if (first === -1) return
   const comments = block.lines.filter(({ text }, index) => index > 0 && isComment(text))

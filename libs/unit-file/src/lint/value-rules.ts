@@ -5,7 +5,7 @@ import { cEscapedWordSyntax, quotedWordSyntax } from '../syntax/words.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { uncapitalize, type ValueErrorKind, type ValueFinding } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
-import type { LintContext, RuleFinding } from './finding.ts'
+import type { LintTargetFacts, RuleFinding } from './finding.ts'
 import { isKeyInSystemdVersion } from './keys-since.ts'
 import { type LintedAssignment, type LintedFile, type LintedUnit, parseAssignmentValue } from './linted-unit.ts'
 import { createFix, createReplacementFix, keyRange, replaceValue, valueRange } from './ranges.ts'
@@ -13,7 +13,7 @@ import type { LintRules } from './rule.ts'
 import { findSpecifiers, knownSpecifiers, specifierMinVersions } from './specifiers.ts'
 import { suggestWord } from './suggest-word.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
-import { allowedValuesOf, capabilityNames } from './value-words.ts'
+import { allowedValuesForKey, capabilityNames } from './value-words.ts'
 
 /** The lint IDs of value errors that are reported the same way for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueErrorKind, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
@@ -97,7 +97,7 @@ function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: 
     ],
     UF037: [`${key}=: ${reason}`, 'write a name that systemd knows'],
   }
-  const choices = allowedValuesOf(option.type, key)
+  const choices = allowedValuesForKey(option.type, key)
   const remedy = choices ? `write one of ${choices.join(', ')}` : manual
   return wordings[id] ?? [`${setting} is not understood: ${reason}`, remedy]
 }
@@ -149,7 +149,7 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
       return word === undefined ? undefined : calendarWords[word]
     }
     case 'UF025': {
-      const choices = allowedValuesOf(option.type, key)
+      const choices = allowedValuesForKey(option.type, key)
       return choices === undefined ? undefined : suggestWord(value.replace(/^["']|["']$/g, ''), choices)
     }
     default:
@@ -190,7 +190,11 @@ function* suspiciousTimes({ assignments }: LintedFile): Iterable<RuleFinding> {
   }
 }
 
-function* specifiers(file: LintedFile, unit: LintedUnit, { systemdVersion = 252 }: LintContext): Iterable<RuleFinding> {
+function* specifiers(
+  file: LintedFile,
+  unit: LintedUnit,
+  { systemdVersion = 252 }: LintTargetFacts,
+): Iterable<RuleFinding> {
   const isPlain = unit.parts?.kind === 'plain' && file.role === 'unit'
   for (const { section, block, key, value, option } of file.assignments) {
     if (!option.specifiers && section !== 'Install') continue
@@ -302,7 +306,7 @@ function* capabilities({ assignments }: LintedFile): Iterable<RuleFinding> {
 }
 
 /** Reports obsolete keys. Those that were only renamed get a fix. */
-function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: LintContext): Iterable<RuleFinding> {
+function* obsoleteKeys({ assignments }: LintedFile, unit: LintedUnit, context: LintTargetFacts): Iterable<RuleFinding> {
   const { systemdVersion = 252 } = context
   for (const { section, block, key, value, option } of assignments) {
     const { replacedBy } = option

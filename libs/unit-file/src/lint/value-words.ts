@@ -2,7 +2,7 @@
 
 import type { OptionType } from '../syntax/known-options.ts'
 import { wordList } from '../syntax/words.ts'
-import { enumerationWords, logLevels } from '../values/read-choice-value.ts'
+import { enumValuesForKey, logLevels } from '../values/read-choice-value.ts'
 import { inputTypes, outputTypes } from '../values/read-process-value.ts'
 
 const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
@@ -12,8 +12,8 @@ const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
 }
 
 /** The allowed values of a key that has a small fixed set; otherwise undefined. */
-export const allowedValuesOf = (type: OptionType, key: string): readonly string[] | undefined =>
-  byType[type] ?? enumerationWords(key)
+export const allowedValuesForKey = (type: OptionType, key: string): readonly string[] | undefined =>
+  byType[type] ?? enumValuesForKey(key)
 
 /** Names of capabilities as of Linux 5.9, which systemd 252 knows, in lower case. */
 export const capabilityNames: ReadonlySet<string> = new Set(

@@ -184,7 +184,7 @@ export function instantiate(template: string, instance: string): UnitName | unde
 }
 
 /** Instantiates `template` with the instance of `name`. Returns it unchanged if it is no template or `name` no instance. */
-export const instantiateLike = (template: string, name: string): string =>
+export const withInstanceFrom = (template: string, name: string): string =>
   instantiate(template, unitNameParts(name)?.instance ?? '') ?? template
 
 /** The template of an instance's or a template's name. */

@@ -32,7 +32,7 @@ export type BlankBlock = BlockLines & { readonly kind: 'blank' }
 /** A line longer than systemd reads (1 MiB): PID 1 stops here and refuses the file. */
 export type OverlongLineBlock = BlockLines & { readonly kind: 'overlong' }
 /** A section header; `name` is the text between its brackets. */
-export type HeaderBlock = LogicalLine & { readonly kind: 'header'; readonly name: string }
+export type SectionHeaderBlock = LogicalLine & { readonly kind: 'header'; readonly name: string }
 /** `Key=value`, with the lines that continue it. */
 export type AssignmentBlock = LogicalLine & {
   readonly kind: 'assignment'
@@ -54,7 +54,7 @@ export type UnitFileBlock =
   | CommentBlock
   | BlankBlock
   | OverlongLineBlock
-  | HeaderBlock
+  | SectionHeaderBlock
   | AssignmentBlock
   | InvalidLineBlock
 

@@ -8,21 +8,21 @@ import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
 
 /** The names of a unit, its main one first. */
-export type NamesOfUnit = { readonly id: string; readonly names: readonly string[] }
+export type UnitIdAndAliases = { readonly id: string; readonly names: readonly string[] }
 
 /**
  * The paths of a unit's drop-ins in the order in which they apply: by file name, regardless of directory. For equal
  * file names only one counts: the unit's own name beats aliases, a higher directory beats a lower one, and the type's
  * directory (`service.d`) comes last. Masks are listed too; they hide other files and set nothing.
  */
-export const findDropIns = (tree: UnitTree, path: UnitSearchPath, unit: NamesOfUnit): readonly string[] =>
+export const findDropIns = (tree: UnitTree, path: UnitSearchPath, unit: UnitIdAndAliases): readonly string[] =>
   findEntries(tree, path, unit, '.d', '.conf')
 
 /** The units linked from a unit's `.wants/` or `.requires/` directories, sorted, and warnings about invalid entries. */
 export function findDependencyLinks(
   tree: UnitTree,
   path: UnitSearchPath,
-  unit: NamesOfUnit,
+  unit: UnitIdAndAliases,
   kind: 'wants' | 'requires',
 ) {
   const units = new Set<string>()
@@ -64,7 +64,7 @@ export function isValidDependencySymlink(name: string, target: string, handsOnIn
 function findEntries(
   tree: UnitTree,
   { directories }: UnitSearchPath,
-  { id, names }: NamesOfUnit,
+  { id, names }: UnitIdAndAliases,
   suffix: string,
   fileSuffix: string,
 ): readonly string[] {

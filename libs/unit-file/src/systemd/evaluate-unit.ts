@@ -10,7 +10,7 @@ import { type KnownOption, knownOption } from '../syntax/known-options.ts'
 import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
-import type { ExecCommand, ExpandWord } from '../values/exec-line.ts'
+import type { ExecCommand, SpecifierExpander } from '../values/exec-line.ts'
 import { obsoleteKeyWarnings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
@@ -93,7 +93,7 @@ export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions
     throw new UnitFileError('unit-file/bad-name', name.error.message, { hint: 'write it with its type: web.service' })
   }
   const files = dropIns.map((dropIn) => (typeof dropIn === 'string' ? { text: dropIn } : dropIn))
-  return evaluateFiles({ unitName, main: { text }, dropIns: files, specifiers })
+  return evaluateUnitSources({ unitName, main: { text }, dropIns: files, specifiers })
 }
 
 /** Guesses the unit type from the first type-specific section. Default: service. */
@@ -123,11 +123,11 @@ export type UnitSources = {
  *
  * @throws InvariantError if the name is not a valid unit name
  */
-export function evaluateFiles(sources: UnitSources): UnitEvaluation {
+export function evaluateUnitSources(sources: UnitSources): UnitEvaluation {
   const { unitName, aliases = [], main, mainName = unitName, linkMessages = [], dropIns = [], specifiers } = sources
   const parts = parseUnitName(unitName)
   assert(parts.ok, 'the name of a unit to evaluate is valid')
-  const expand: ExpandWord = (word) => expandSpecifiers(unitName, word, specifiers)
+  const expand: SpecifierExpander = (word) => expandSpecifiers(unitName, word, specifiers)
   const state = new EvaluationState(mainName, expand)
   const isMasked = main?.text.length === 0
 
@@ -189,10 +189,10 @@ class EvaluationState {
   readonly #written = new Map<string, number[]>()
   #unitName: string
   #names: ReadonlySet<string>
-  readonly #expand: ExpandWord
+  readonly #expand: SpecifierExpander
   #defaultDescription: string | undefined
 
-  constructor(unitName: string, expand: ExpandWord) {
+  constructor(unitName: string, expand: SpecifierExpander) {
     this.#unitName = unitName
     this.#names = new Set([unitName])
     this.#expand = expand
@@ -242,7 +242,7 @@ class EvaluationState {
     return stop
   }
 
-  #assign(assignment: SystemdAssignment, expand: ExpandWord): 'bad-setting' | 'error' | undefined {
+  #assign(assignment: SystemdAssignment, expand: SpecifierExpander): 'bad-setting' | 'error' | undefined {
     const { section, key, value, line, file } = assignment
     const option = knownOption(section, key)
     if (option === undefined) return undefined

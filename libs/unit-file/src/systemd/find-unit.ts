@@ -7,10 +7,10 @@ import { baseName } from '../names/path-text.ts'
 import {
   instantiableTypes,
   instantiate,
-  instantiateLike,
   parseUnitName,
   templateOf,
   type UnitNameParts,
+  withInstanceFrom,
 } from '../names/unit-name.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import type { UnitSearchPath } from './unit-search-path.ts'
@@ -149,17 +149,17 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
   if (!found.ok) return { id: unit.name, names: [unit.name] }
   const file = baseName(found.value)
   const main = mainNameOf(file, unit.name) ?? unit.name
-  const ownAliases = (aliases.get(unit.name) ?? []).map((alias) => instantiateLike(alias, unit.name))
+  const ownAliases = (aliases.get(unit.name) ?? []).map((alias) => withInstanceFrom(alias, unit.name))
   const known = new Set([unit.name, file, ...ownAliases])
   for (const alias of aliases.get(file) ?? []) {
-    const name = instantiateLike(alias, unit.name)
+    const name = withInstanceFrom(alias, unit.name)
     // An instance with a file of its own is not an alias, though its template is one.
     const other = name === alias ? undefined : lookUp(targets, name)
     if (!other?.ok || baseName(other.value) === file) known.add(name)
   }
   // The name derived from the template is the instance's primary name only if it is a known alias: not if the
   // template is masked or the instance has its own file.
-  const names = new Set([...known].map((name) => instantiateLike(name, unit.name)))
+  const names = new Set([...known].map((name) => withInstanceFrom(name, unit.name)))
   return { fragment: found.value, id: known.has(main) ? main : unit.name, names: [...names].sort() }
 }
 

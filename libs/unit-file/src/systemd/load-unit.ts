@@ -9,7 +9,7 @@ import { isLoadableName, parentSliceOf, parseUnitName, type UnitNameError, unitN
 import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import { findDependencyLinks, findDropIns } from './drop-ins.ts'
-import { evaluateFiles, type LoadState, type UnitEvaluation } from './evaluate-unit.ts'
+import { evaluateUnitSources, type LoadState, type UnitEvaluation } from './evaluate-unit.ts'
 import { findUnit, mapUnitFiles, type UnitFileMap } from './find-unit.ts'
 import type { SystemdFile } from './read-systemd.ts'
 import { systemSearchPath, type UnitSearchPath } from './unit-search-path.ts'
@@ -76,7 +76,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
   const sources = { unitName: found.id, aliases: found.names, mainName: name, specifiers, main }
 
   // If parsing of the main file is aborted, loading ends before drop-ins and aliases are considered.
-  const alone = evaluateFiles({ ...sources, unitName: name, aliases: [] })
+  const alone = evaluateUnitSources({ ...sources, unitName: name, aliases: [] })
   if (alone.mainFile === 'stopped') {
     return ok({
       loadState: alone.loadState,
@@ -97,7 +97,7 @@ export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}
   const others = (units: readonly string[]): readonly string[] => units.filter((name) => !found.names.includes(name))
   // A slice requires its parent, unless that is the root.
   const parent = parentSliceOf(found.id) ?? '-.slice'
-  const evaluation = evaluateFiles({
+  const evaluation = evaluateUnitSources({
     ...sources,
     linkMessages: [...wants.messages, ...requires.messages],
     dropIns: dropIns.map((path) => readDropIn(tree, path)),

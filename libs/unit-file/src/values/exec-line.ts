@@ -34,7 +34,7 @@ export type ExecLine = {
 }
 
 /** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
-export type ExpandWord = (word: string) => Result<string, { readonly message: string }>
+export type SpecifierExpander = (word: string) => Result<string, { readonly message: string }>
 
 type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolean; readonly path: string }
 
@@ -43,7 +43,7 @@ type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolea
  *
  * @param expand called once for each word, after quotes and escapes are undone; a word never splits again
  */
-export function parseExecLine(value: string, expand: ExpandWord): ExecLine {
+export function parseExecLine(value: string, expand: SpecifierExpander): ExecLine {
   const parsed: Parsed = { commands: [], findings: [], fatal: false }
   for (let rest: string | undefined = value; rest !== undefined; ) rest = readCommand(rest, expand, parsed)
   return parsed
@@ -52,7 +52,7 @@ export function parseExecLine(value: string, expand: ExpandWord): ExecLine {
 type Parsed = { readonly commands: ExecCommand[]; readonly findings: ValueFinding[]; fatal: boolean }
 
 /** Adds the first command of a line to `parsed`. Returns the text after its `;`, if parsing continues. */
-function readCommand(line: string, expand: ExpandWord, parsed: Parsed): string | undefined {
+function readCommand(line: string, expand: SpecifierExpander, parsed: Parsed): string | undefined {
   const first = nextWord(line, 0, parsed)
   // If the first word cannot be parsed, systemd ignores the line but still loads the unit.
   if (first === undefined || first === 'unreadable') return undefined

@@ -71,7 +71,7 @@ const enumerationNumbers: Readonly<Record<string, number>> = {
 const booleanEnumerations = new Set(['BindIPv6Only', 'Timestamping'])
 
 /** The allowed values of an enumerated key; undefined for other keys. */
-export const enumerationWords = (key: string): readonly string[] | undefined => enumerations[key]?.[1].split(/\s+/)
+export const enumValuesForKey = (key: string): readonly string[] | undefined => enumerations[key]?.[1].split(/\s+/)
 
 /** One of the words that the key takes. */
 const enumeration: ValueParser = ({ key, value, option }) => {

@@ -3,7 +3,7 @@
 import { err } from '@cluster/prelude'
 import { instantiate, parseUnitName, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
-import type { ExpandWord } from './exec-line.ts'
+import type { SpecifierExpander } from './exec-line.ts'
 import {
   acceptedValue,
   acceptOrIgnore,
@@ -47,7 +47,7 @@ function unloadable(noun: string, name: string): ParsedValue | undefined {
 /** Matches specifiers that are not allowed in unit names, mostly those that expand to paths. */
 const pathSpecifiers = /^(?:[^%]|%[^IJPfhtsSCLETVdcrRyY])*%[IJPfhtsSCLETVdcrRyY]/
 
-const expandName = ({ expand }: ValueInput, name: string): ReturnType<ExpandWord> =>
+const expandName = ({ expand }: ValueInput, name: string): ReturnType<SpecifierExpander> =>
   pathSpecifiers.test(name) ? err({ message: 'Invalid slot' }) : expand(name)
 
 /** Restricts a list's parser to the specifiers that are allowed in unit names. */

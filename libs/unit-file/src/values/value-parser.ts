@@ -3,7 +3,7 @@ import { ok } from '@cluster/prelude'
 import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
 import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
-import type { ExecCommand, ExpandWord } from './exec-line.ts'
+import type { ExecCommand, SpecifierExpander } from './exec-line.ts'
 import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
 
 /** The result of parsing a value. */
@@ -25,7 +25,7 @@ export type ValueInput = {
   readonly option: KnownOption
   /** Whether an earlier assignment to the key was kept. */
   readonly isSet: boolean
-  readonly expand: ExpandWord
+  readonly expand: SpecifierExpander
 }
 
 export type ValueParser = (input: ValueInput) => ParsedValue

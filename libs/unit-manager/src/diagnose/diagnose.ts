@@ -11,7 +11,7 @@ import { classifyActiveState } from '../states.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailures } from './process-setup.ts'
-import { readUnitLines, type UnitLine, type UnitLines } from './unit-lines.ts'
+import { readUnitLines, type UnitLine, type UnitLineLookup } from './unit-lines.ts'
 import type { UnitFailureReason, UnitFailureReasonKind } from './unit-reason.ts'
 
 /**
@@ -46,7 +46,7 @@ export function diagnoseError(unitName: string, text: string, error: unknown): U
   return refusalReason({ name: unitName, text, lines }, message) ?? reason('refused', message, undefined, hint)
 }
 
-type Unit = { readonly name: string; readonly text: string; readonly lines: UnitLines }
+type Unit = { readonly name: string; readonly text: string; readonly lines: UnitLineLookup }
 type Subject = Unit & { readonly runtime: UnitRuntimeState }
 
 const reason = (kind: UnitFailureReasonKind, text: string, line?: UnitLine, hint?: string): UnitFailureReason => ({
@@ -100,7 +100,7 @@ function refusalReason(unit: Unit, message: string): UnitFailureReason | undefin
 }
 
 /** Recognizes the process supervisor's message for options and unit types that need systemd. */
-function unsupportedReason(lines: UnitLines, message: string): UnitFailureReason | undefined {
+function unsupportedReason(lines: UnitLineLookup, message: string): UnitFailureReason | undefined {
   const pattern = /(?:^|: )(\S+= in line (\d+)\b.*|units of type \S+ need systemd.*)/
   const [, what, number] = pattern.exec(message) ?? []
   if (what === undefined) return undefined
@@ -116,7 +116,7 @@ function unsupportedReason(lines: UnitLines, message: string): UnitFailureReason
   return reason('unsupported', `${keys} are not supported without systemd`, line, hint)
 }
 
-function missingDependency(lines: UnitLines, missing: string): UnitFailureReason {
+function missingDependency(lines: UnitLineLookup, missing: string): UnitFailureReason {
   const line = lines.mentioning(missing)
   const without = `Wants= in place of ${line?.key ?? 'Requires'}= does without it`
   const hint = `install it there, or load it there (MachineOf= keeps units together); ${without}`
@@ -175,7 +175,7 @@ const plainMessageText = ({ text }: UnitMessage): string =>
     .replace(/, (?:refusing|ignoring)\b/, '')
     .replace(/\.$/, '')
 
-type Remedy = string | ((name: string, lines: UnitLines) => string)
+type Remedy = string | ((name: string, lines: UnitLineLookup) => string)
 
 const startCommand = 'give [Service] an ExecStart= with the path of the program'
 
@@ -273,7 +273,7 @@ function endReason(subject: Subject): UnitFailureReason | undefined {
 const stoppedThere =
   'it was stopped on the machine: by somebody, with a unit that it needs, or by one that conflicts with it'
 
-function conditionReason(lines: UnitLines, condition: string): UnitFailureReason {
+function conditionReason(lines: UnitLineLookup, condition: string): UnitFailureReason {
   const [key = '', value = ''] = condition.split(/=(.*)/s)
   const line = lines.all(key).find((found) => found.value === value) ?? lines.find(key)
   return key.startsWith('Assert')
@@ -464,7 +464,7 @@ function withoutExit(subject: Subject): UnitFailureReason {
   return reason('exited', text, what, 'check that the device or server is there, and that the machine knows Type=')
 }
 
-const typeOfService = (lines: UnitLines): string =>
+const typeOfService = (lines: UnitLineLookup): string =>
   lines.find('Type')?.value ??
   (lines.find('BusName') !== undefined ? 'dbus' : lines.find('ExecStart') === undefined ? 'oneshot' : 'simple')
 
@@ -511,7 +511,7 @@ function neverReady(subject: Subject, kind: 'never-ready' | 'start-timeout'): Un
 }
 
 /** Explains a socket that failed because its service could not be started on an incoming connection. */
-function socketActivationReason(name: string, lines: UnitLines): UnitFailureReason {
+function socketActivationReason(name: string, lines: UnitLineLookup): UnitFailureReason {
   const stem = name.slice(0, -'.socket'.length)
   const accept = lines.find('Accept')
   if (accept === undefined || parseBoolean(accept.value) !== true) {

@@ -11,7 +11,7 @@ import {
 } from '@cluster/unit-file'
 
 /** Lookups in the assignments of a unit file. */
-export type UnitLines = ReturnType<typeof readUnitLines>
+export type UnitLineLookup = ReturnType<typeof readUnitLines>
 
 export type UnitLine = {
   readonly key: string

@@ -8,7 +8,6 @@ import { SystemdError } from '../errors.ts'
 import { classifyActiveState, hasEnded } from '../states.ts'
 import type { JobKind, UnitJob } from '../unit-manager.ts'
 import {
-  boundTo,
   type Job,
   type JobPhase,
   planStart,
@@ -16,6 +15,7 @@ import {
   readyJobs,
   requiredBy,
   type UnitGraph,
+  unitsBoundTo,
 } from './transaction.ts'
 
 /** The callbacks through which the queue inspects and controls units. */
@@ -166,7 +166,7 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
       else if (hasEnded(is)) finish(name, hasFailed ? 'failed' : 'done')
     }
     if (classifyActiveState(was) === 'running' && classifyActiveState(is) !== 'running' && job?.phase !== 'stop') {
-      for (const other of boundTo(target.graph(), name)) if (isUp(other)) queueStop(other)
+      for (const other of unitsBoundTo(target.graph(), name)) if (isUp(other)) queueStop(other)
     }
     run()
   }

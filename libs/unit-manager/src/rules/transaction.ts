@@ -181,7 +181,7 @@ export function planStop(graph: UnitGraph, name: string, isUp: (name: string) =>
 }
 
 /** The units with `BindsTo=` on this one, which must stop when it exits by itself. */
-export const boundTo = (graph: UnitGraph, name: string): readonly string[] =>
+export const unitsBoundTo = (graph: UnitGraph, name: string): readonly string[] =>
   [...graph].filter(([, { bindsTo }]) => bindsTo.includes(name)).map(([unit]) => unit)
 
 /** The units that require this one; their pending start fails if its start fails. */

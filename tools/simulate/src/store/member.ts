@@ -24,7 +24,7 @@ import {
   type Pipeline,
   probeOtherMembers,
 } from '@cluster/replica/parts'
-import { CheckedRaft, type SimulationEnvironment, violated } from '@cluster/testing/sim'
+import { InvariantCheckedRaft, type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import { openSnapshots } from '@cluster/wal'
 import { type Clients, proposalTimeoutMs } from './clients.ts'
 import { DurableLog } from './durable-log.ts'
@@ -199,7 +199,7 @@ export class Member {
   #createRaft(options: RaftOptions): Raft {
     const machine = this.#machine
     if (this.#volume.isOutdated) return new Raft(options)
-    this.raft = new CheckedRaft(options, {
+    this.raft = new InvariantCheckedRaft(options, {
       checker: machine.history.raft,
       reach: this.#world.reach,
       onElected: () => machine.environment.onElected(machine),

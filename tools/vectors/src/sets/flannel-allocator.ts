@@ -4,7 +4,7 @@
  */
 import { assert, type Random, seededRandom } from '@cluster/prelude'
 import {
-  type Allocation,
+  type AllocationState,
   type AllocationStep,
   type AllocationStepResult,
   beginAllocation,
@@ -122,7 +122,7 @@ function runAllocation(
       ? {}
       : { previous: { ...(v4 === undefined ? {} : { v4 }), ...(v6 === undefined ? {} : { v6 }) } }
   const store = createStore(recorded, random)
-  let allocation: Allocation = beginAllocation(
+  let allocation: AllocationState = beginAllocation(
     { config: reading.value.config, publicIp, ...previous },
     flannelV09AllocationPolicy,
   )

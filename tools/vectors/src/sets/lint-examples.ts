@@ -1,5 +1,5 @@
 /** Units of the lint catalogue, each with what `systemd-analyze verify` of systemd 252 printed: the finding is ours. */
-import { type LintContext, type LintFile, lintCatalogue, lintUnits } from '@cluster/unit-file'
+import { type LintFile, type LintTargetFacts, lintCatalogue, lintUnits } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { caseText } from '../recorded-units.ts'
@@ -14,7 +14,7 @@ export const lintCases = (folder: VectorFolder): readonly VectorCase[] =>
     })),
   )
 
-type Surroundings = { readonly mode?: number; readonly files?: readonly LintFile[]; readonly context?: LintContext }
+type Surroundings = { readonly mode?: number; readonly files?: readonly LintFile[]; readonly context?: LintTargetFacts }
 
 const command = (name: string): string => `[Service]\nExecStart=/bin/${name}\n`
 
