@@ -79,10 +79,13 @@ module.exports = {
     },
     {
       name: 'pure-has-few-dependencies',
-      comment: 'pure libraries use ts-pattern, sorted-btree, @noble/hashes, yaml and each other',
+      comment: 'pure libraries use ts-pattern, sorted-btree, @noble/hashes, yaml, valibot and each other',
       severity: 'error',
       from: { path: sources('pure', 'prelude'), pathNot: tests },
-      to: { path: '(^|/)node_modules/', pathNot: npm('ts-pattern', 'sorted-btree', '@noble/hashes', 'yaml') },
+      to: {
+        path: '(^|/)node_modules/',
+        pathNot: npm('ts-pattern', 'sorted-btree', '@noble/hashes', 'yaml', 'valibot'),
+      },
     },
     {
       name: 'service-constructs-no-adapter',
@@ -96,7 +99,7 @@ module.exports = {
         pathNot: [
           tests,
           '^libs/replica/src/(threads/|transport/|open-replica\\.ts$|worker\\.ts$)',
-          '^libs/kv-server/src/(auth/passwords-thread\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          '^libs/kv-server/src/(auth/passwords-(thread|worker)\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.

@@ -9,14 +9,14 @@ import type { FlanneldConfig, StoreConfig } from './config.ts'
 
 export type HostAdapters = {
   readonly connectStore: (config: StoreConfig) => Promise<EtcdStore>
-  readonly openKernel: (config: Pick<FlanneldConfig, 'filter'>) => Promise<Kernel>
+  readonly openIprouteAdapter: (config: Pick<FlanneldConfig, 'filter'>) => Promise<Kernel>
   readonly findExternal: (config: Pick<FlanneldConfig, 'external'>) => ExternalInterfaceFinder
 }
 
 /** The production implementations, which use this machine's kernel and the configured etcd. */
 export const hostAdapters: HostAdapters = {
   connectStore: async (config) => (await import('./connect-store.ts')).connectStore(config, silentLogger),
-  openKernel: async (config) => (await import('./machine-kernel.ts')).openHostKernelAdapter(config),
+  openIprouteAdapter: async (config) => (await import('./machine-kernel.ts')).openHostKernelAdapter(config),
   findExternal: (config) => async (signal) =>
     (await import('./external.ts')).createInterfaceFinder(config, silentLogger)(signal),
 }

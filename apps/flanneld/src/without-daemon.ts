@@ -49,7 +49,7 @@ export async function queryDaemonOrStore<Answer>(
     open.push(kv)
     const toRead: DaemonlessReadOptions[] = []
     for (const network of networks) {
-      const kernel = await context.machine.openKernel(config)
+      const kernel = await context.machine.openIprouteAdapter(config)
       open.push(kernel)
       const isMasquerading = invocation.given.ipMasq ? config.isMasquerading : await hasMasqueraded(network, config)
       toRead.push({

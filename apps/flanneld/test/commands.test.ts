@@ -162,7 +162,7 @@ describe('where no daemon runs', () => {
     const machine: HostAdapters = {
       connectStore: async () =>
         Object.assign(kv.connect(), { api: () => 'v2' as const, addresses: () => [], check: async () => undefined }),
-      openKernel: async () => kernel,
+      openIprouteAdapter: async () => kernel,
       findExternal:
         ({ external }) =>
         async () => {

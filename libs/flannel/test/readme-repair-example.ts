@@ -3,7 +3,7 @@ import { createModelKernel, emptyState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 
-// Store, kernel and clock in memory. In a daemon: connectEtcd of @cluster/kv-client, openKernel of @cluster/linux-net.
+// Store, kernel and clock in memory. In a daemon: connectEtcd of @cluster/kv-client, openIprouteAdapter of @cluster/linux-net.
 const clock = createManualClock()
 const kv = createModelKv({ clock })
 await kv.put('/coreos.com/network/config', '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}')

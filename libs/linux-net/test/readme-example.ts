@@ -16,7 +16,7 @@ const desired = {
   forwarding: [{ device: 'flannel.1', mac: '02:42:0a:05:47:00', remote: '10.78.0.3' }],
 }
 
-// a kernel in memory; on a machine: await openKernel({ clock }) of @cluster/linux-net
+// a kernel in memory; on a machine: await openIprouteAdapter({ clock }) of @cluster/linux-net
 const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
 const kernel = createModelKernel({ initial: { ...emptyState, links: [eth0] } })
 const plan = diff(desired, await kernel.observe(ownership), ownership)

@@ -55,7 +55,7 @@ const layerViolations = [
   [
     'linux-net-state-stands-alone',
     'libs/linux-net/src/state/planted.ts',
-    "export { openKernel } from '../open-kernel.ts'\n",
+    "export { openIprouteAdapter } from '../open-kernel.ts'\n",
   ],
   ['daemons-start-no-program', 'apps/fleetd/src/planted.ts', "export { spawn } from 'node:child_process'\n"],
   ['only-linux-net-knows-ffi', 'apps/fleetd/src/planted.ts', "export { load } from 'koffi'\n"],

@@ -4,7 +4,6 @@ import type { Command, Store } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
 import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/parts'
-import type { LogEntry } from '@cluster/wal'
 import {
   addMemberCommand,
   deleteTombstoneCommand,
@@ -58,10 +57,12 @@ function commandsOf(change: LoggedMembershipChange): readonly Command[] {
   }
 }
 
+type StoredEntry = { readonly index: number; readonly kind: number; readonly data: Uint8Array }
+
 /**
  * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
  */
-export function entryToMemberCommands({ index, kind, data }: Omit<LogEntry, 'term'>): readonly Command[] {
+export function entryToMemberCommands({ index, kind, data }: StoredEntry): readonly Command[] {
   if (kind === entryKind.configuration) {
     const asked = decodeMembershipChange(data)
     return asked === undefined ? [] : commandsOf(asked)
