@@ -4,13 +4,22 @@ import type { Command } from '@cluster/kv-store/v2'
 import type { Entry } from '@cluster/raft'
 import { readProposalTimeMs } from '@cluster/replica/formats'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
-import type { Machine } from './machine.ts'
+import type { History } from './history.ts'
+import type { Process } from './process.ts'
 
 type KeyCommand = Exclude<Command, { kind: 'sync' }>
 
+/** What a client needs from a machine. */
+type CalledMachine = {
+  readonly name: string
+  readonly history: History
+  readonly replica: RunningReplica | undefined
+  readonly member: { readonly process: Process; readonly replica: RunningReplica | undefined } | undefined
+}
+
 type Call = {
   readonly what: string
-  readonly machine: Machine
+  readonly machine: CalledMachine
   readonly replica: RunningReplica
   readonly startMs: number
   /** Set when the client is told of a failure after which the write must no longer be forwarded. */
@@ -39,7 +48,7 @@ export class Clients {
   }
 
   /** Sends random operations to a member. Some writes have a TTL, and some clients abort their call. */
-  burst(machine: Machine, count: number): void {
+  burst(machine: CalledMachine, count: number): void {
     const world = this.#world
     const { replica } = machine
     if (replica === undefined) return
@@ -54,7 +63,7 @@ export class Clients {
     }
   }
 
-  write(machine: Machine, onWritten: () => void): void {
+  write(machine: CalledMachine, onWritten: () => void): void {
     if (machine.replica === undefined) return
     const value = `v${this.#nextValue++}`
     const command = {
@@ -69,7 +78,7 @@ export class Clients {
   }
 
   #submit(
-    machine: Machine,
+    machine: CalledMachine,
     replica: RunningReplica,
     command: KeyCommand,
     { abortMs, onWritten }: { readonly abortMs?: number | undefined; readonly onWritten?: () => void },

@@ -5,8 +5,8 @@ import type { MembershipView } from '@cluster/replica/parts'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'
-import { Machine, type MachineSettings } from './machine.ts'
-import { epochMs, type MemberEnvironment } from './member.ts'
+import { Machine } from './machine.ts'
+import { epochMs, type MachineSettings, type MemberEnvironment, type MemberMachine } from './member.ts'
 import { Network, peerUrlOf } from './network.ts'
 import { emptyVolume } from './volume.ts'
 import { Watch } from './watch.ts'
@@ -91,7 +91,7 @@ export class Cluster {
   }
 
   /** Some leaders fail before they have done much. */
-  #onElected(machine: Machine): void {
+  #onElected(machine: MemberMachine): void {
     const { world } = this
     world.say(`${machine.name} (${machine.id}) leads in term ${machine.member?.raft?.role.term}`)
     world.replayTo(machine.name, 300)
@@ -103,7 +103,7 @@ export class Cluster {
     })
   }
 
-  #onServing(machine: Machine): void {
+  #onServing(machine: MemberMachine): void {
     const { name, id, history, member, replica } = machine
     this.world.say(`${name} (${id}) serves clients`)
     if (replica === undefined || member === undefined) return
@@ -120,7 +120,7 @@ export class Cluster {
     history.watches[0]?.resume(machine)
   }
 
-  #onForcing(machine: Machine, { clusterId, configuration: { voters } }: MembershipView): History {
+  #onForcing(machine: MemberMachine, { clusterId, configuration: { voters } }: MembershipView): History {
     const { name, history, disk, mayForce } = machine
     if (!mayForce) violated('a forced new cluster acts once', `${name} forces again`)
     const answering = this.machines.filter(
@@ -139,7 +139,7 @@ export class Cluster {
     return this.newHistory(history.fork(disk.volume.storeIndex))
   }
 
-  #checkTime({ name, replica }: Machine): void {
+  #checkTime({ name, replica }: MemberMachine): void {
     const aheadMs = (replica?.nowMs() ?? Number.NaN) - epochMs - this.world.timeline.nowMs
     if (aheadMs > clusterTimeErrorMs.ahead || -aheadMs > clusterTimeErrorMs.behind)
       violated("cluster time follows the majority's clocks", `${name} is off by ${aheadMs.toFixed(0)} ms`)

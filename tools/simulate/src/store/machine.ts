@@ -2,16 +2,13 @@
  * A machine that runs one member of the store: the real replica, consensus, log and transport of `kvd`, in one thread.
  * Like a service manager, it restarts the member after a crash, and it checks the reason of every exit.
  */
-import type { MemberSettings, RunningReplica } from '@cluster/kv-server/one-thread'
+import type { RunningReplica } from '@cluster/kv-server/one-thread'
 import { isClusterError } from '@cluster/prelude'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import { MachineDisk } from './machine-disk.ts'
-import { Member, type MemberEnvironment } from './member.ts'
+import { type MachineSettings, Member, type MemberEnvironment } from './member.ts'
 import type { Volume } from './volume.ts'
-
-/** The operator's settings: the peer URLs of the initial cluster, and whether this member founds it or joins it. */
-export type MachineSettings = Pick<MemberSettings, 'founders' | 'isForcedNewCluster'> & { readonly isJoining?: boolean }
 
 /** A member that may not join yet, or finds a stale member list, fails to start and is started again. */
 const joinFailures = ['kv-server/not-joined', 'kv-server/no-answer', 'kv-server/lost-log']

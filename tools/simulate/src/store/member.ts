@@ -29,10 +29,30 @@ import { openSnapshots } from '@cluster/wal'
 import { type Clients, proposalTimeoutMs } from './clients.ts'
 import { DurableLog } from './durable-log.ts'
 import type { History } from './history.ts'
-import type { Machine } from './machine.ts'
+import type { MachineDisk } from './machine-disk.ts'
 import { type Endpoint, type Network, peerUrlOf } from './network.ts'
 import { Process } from './process.ts'
 import { directory, openLogOn, randomHex, type Volume } from './volume.ts'
+
+/** The operator's settings: the peer URLs of the initial cluster, and whether this member founds it or joins it. */
+export type MachineSettings = Pick<MemberSettings, 'founders' | 'isForcedNewCluster'> & { readonly isJoining?: boolean }
+
+/** What a member, and the handlers of its events, need from its machine. */
+export type MemberMachine = {
+  readonly name: string
+  readonly disk: MachineDisk
+  readonly environment: MemberEnvironment
+  readonly settings: MachineSettings
+  readonly history: History
+  readonly member: Member | undefined
+  readonly replica: RunningReplica | undefined
+  readonly clockRate: number
+  readonly bootSkewMs: number
+  id: string
+  mayForce: boolean
+  crash(downMs: number, when?: string): void
+  restart(): void
+}
 
 /** The parts of the simulation that a member uses, and the events that it reports. */
 export type MemberEnvironment = {
@@ -41,10 +61,10 @@ export type MemberEnvironment = {
   readonly clients: Clients
   /** Runs a check, so that the code under test cannot swallow what it throws. */
   readonly check: (run: () => void) => void
-  readonly onElected: (machine: Machine) => void
-  readonly onServing: (machine: Machine) => void
+  readonly onElected: (machine: MemberMachine) => void
+  readonly onServing: (machine: MemberMachine) => void
   /** Called when the probe before a forced new cluster has passed. Returns the history that begins. */
-  readonly onForcing: (machine: Machine, view: MembershipView) => History
+  readonly onForcing: (machine: MemberMachine, view: MembershipView) => History
 }
 
 /** The true time at the beginning of a run. */
@@ -52,7 +72,7 @@ export const epochMs = 1.8e12
 
 export class Member {
   readonly process: Process
-  readonly #machine: Machine
+  readonly #machine: MemberMachine
   readonly #world: SimulationEnvironment
   readonly #volume: Volume
   /** Set while the member serves clients. */
@@ -74,7 +94,7 @@ export class Member {
   /** How far the cluster time is ahead of virtual time, according to the leader's last message. */
   #heardAheadMs: number | undefined
 
-  constructor(machine: Machine) {
+  constructor(machine: MemberMachine) {
     this.#machine = machine
     this.#world = machine.environment.world
     this.#volume = machine.disk.volume

@@ -1,8 +1,13 @@
 /** A client that watches everything, and can resume at another member. */
 import type { Store, StoreEvent, Watcher } from '@cluster/kv-store/v2'
 import { violated } from '@cluster/testing/sim'
-import type { Machine } from './machine.ts'
 import type { StoreChecker } from './store-checker.ts'
+
+/** What a watcher needs from a machine. */
+type WatchedMachine = {
+  readonly member: { readonly replica: { readonly store: Store } | undefined } | undefined
+  readonly history: { readonly store: StoreChecker }
+}
 
 export class Watch {
   readonly #who: string
@@ -21,7 +26,7 @@ export class Watch {
   }
 
   /** Watches at this member from now on. */
-  resume(machine: Machine): void {
+  resume(machine: WatchedMachine): void {
     const replica = machine.member?.replica
     if (replica === undefined || machine.history.store !== this.#checker) return
     const { store } = replica
@@ -42,7 +47,7 @@ export class Watch {
     }
   }
 
-  #watch(machine: Machine, store: Store, isStream: boolean): Watcher | undefined {
+  #watch(machine: WatchedMachine, store: Store, isStream: boolean): Watcher | undefined {
     const fromIndex = (this.#heard.at(-1) ?? this.#fromIndex - 1) + 1
     const options = { isRecursive: true, isStream, fromIndex }
     const watching = store.watch('/1', options, (watcher) => {
