@@ -4,16 +4,9 @@
  */
 
 import { describeError } from '@cluster/prelude'
-import type { EtcdClientState } from './connect-options.ts'
+import type { EtcdClientState, SavedMemberList } from './connect-options.ts'
 import { fetchText, type V2Connection } from './exchange.ts'
 import { parseMembers } from './v2-api/members.ts'
-
-export type SavedMemberList = {
-  /** The member list that the previous run saved through `keep`; `undefined` if there is none. */
-  readonly before: string | undefined
-  /** Saves the member list for the next run. Called when the list changes. */
-  readonly keep: (text: string) => Promise<void>
-}
 
 type FollowMembersOptions = SavedMemberList &
   Pick<EtcdClientState, 'endpoints' | 'clock' | 'random' | 'log'> & {

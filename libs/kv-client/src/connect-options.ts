@@ -3,8 +3,14 @@ import type { ClientTls, HttpClient } from '@cluster/http'
 import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import type { SavedMemberList } from './auto-sync.ts'
 import { createEndpoints } from './endpoints.ts'
+
+export type SavedMemberList = {
+  /** The member list that the previous run saved through `keep`; `undefined` if there is none. */
+  readonly before: string | undefined
+  /** Saves the member list for the next run. Called when the list changes. */
+  readonly keep: (text: string) => Promise<void>
+}
 
 export type EtcdConnectOptions = {
   /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */

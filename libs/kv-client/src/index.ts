@@ -5,7 +5,7 @@
  */
 export { connectEtcd2 } from './connect.ts'
 export { type ConnectEtcdOptions, connectEtcd, type EtcdApiVersionFile } from './connect-etcd.ts'
-export type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
+export type { EtcdConnectOptions, EtcdStore, SavedMemberList } from './connect-options.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 
 // The full v2 API, with members, users and roles, for administration tools.
@@ -29,12 +29,11 @@ export type {
   V2WatchOptions,
 } from './v2-api/keys.ts'
 export type { V2Member, V2Members } from './v2-api/members.ts'
-export type { V2LoggedRequest } from './v2-api/requester.ts'
+export type { V2ApiOptions, V2LoggedRequest } from './v2-api/requester.ts'
 export { canonicalKey, type TextOrBytes } from './v2-api/target.ts'
-export { createV2Api, type V2Api, type V2ApiOptions, type V2Health } from './v2-api/v2-api.ts'
+export { createV2Api, type V2Api, type V2Health } from './v2-api/v2-api.ts'
 export type { V2Node } from './v2-response.ts'
 
 // For the test that compares docs/operating.md with the limits.
 
-export type { SavedMemberList } from './auto-sync.ts'
 export { responseSizeBytesMax } from './limits.ts'

@@ -4,9 +4,16 @@
  */
 
 import * as v from 'valibot'
-import { jsonBody, optionalArray, optionalString, parseBody, responseToV2ApiError } from './json.ts'
+import {
+  jsonBody,
+  optionalArray,
+  optionalString,
+  parseBody,
+  responseToV2ApiError,
+  type V2RequestOptions,
+} from './json.ts'
 import type { V2AbortOptions } from './keys.ts'
-import type { Requester, V2RequestOptions } from './requester.ts'
+import type { Requester } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }

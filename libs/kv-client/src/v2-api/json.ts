@@ -1,8 +1,25 @@
-/** Parses the JSON bodies of the members, auth and health APIs. */
+/** The request and response types of the v2 API, and the JSON bodies of the members, auth and health APIs. */
 
+import type { HttpHeaders } from '@cluster/http'
 import * as v from 'valibot'
 import { notEtcdError, requestRejectedError, type V2ApiError } from './failure.ts'
-import type { V2RequestOptions, V2Response } from './requester.ts'
+
+/** A request to send. */
+export type V2RequestOptions = {
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  /** The escaped path and query. */
+  readonly target: string
+  /** The request body. If it contains a password, `shown` is a masked copy for the `onRequest` debug callback. */
+  readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown?: string } | undefined
+  /** The request is not idempotent, so it is not retried if it may have arrived. */
+  readonly isOnce?: boolean
+  /** The body may take any time to arrive, so there is no idle timeout. */
+  readonly isLongPoll?: boolean
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A complete response. A 5xx response always has the store's JSON error body. */
+export type V2Response = { readonly status: number; readonly headers: HttpHeaders; readonly text: string }
 
 /** A string; absent and `null` mean the empty string. */
 export const optionalString = v.nullish(v.string(), '')

@@ -6,8 +6,8 @@
 import { isClusterError } from '@cluster/prelude'
 import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcdError, requestRejectedError } from './failure.ts'
-import { parseErrorMessage, responseToV2ApiError } from './json.ts'
-import type { Requester, V2RequestOptions, V2Response } from './requester.ts'
+import { parseErrorMessage, responseToV2ApiError, type V2RequestOptions, type V2Response } from './json.ts'
+import type { Requester } from './requester.ts'
 import { encodeFields, type FormFields, keyRequestPath, type TextOrBytes } from './target.ts'
 
 export type V2Event = {

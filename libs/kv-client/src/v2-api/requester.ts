@@ -3,34 +3,26 @@
  * unless the request could then run twice. If all fail, the first 5xx with an error message from the store is returned.
  */
 
-import { type HttpClient, type HttpHeaders, isRequestNotSentError, readText } from '@cluster/http'
+import { type HttpClient, isRequestNotSentError, readText } from '@cluster/http'
 import { isClusterError, type Random } from '@cluster/prelude'
+import type { EtcdConnectOptions } from '../connect-options.ts'
 import { failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
 import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
 import { notEtcdError, V2ApiError, type V2EndpointFailure } from './failure.ts'
-import { parseErrorMessage } from './json.ts'
-import type { V2ApiOptions } from './v2-api.ts'
+import { parseErrorMessage, type V2RequestOptions, type V2Response } from './json.ts'
+
+export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 'tls' | 'requestTimeoutMs'> & {
+  /** `http://HOST:PORT` or `https://HOST:PORT`, at least one; asked in this order until one has answered. */
+  readonly endpoints: readonly string[]
+  /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
+  readonly random: Random
+  /** Called before each request is sent, including redirects and failover. */
+  readonly onRequest?: (request: V2LoggedRequest) => void
+}
 
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
 export type V2LoggedRequest = { readonly method: string; readonly url: string; readonly body?: string | undefined }
-
-/** A request to send. */
-export type V2RequestOptions = {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** The escaped path and query. */
-  readonly target: string
-  /** The request body. If it contains a password, `shown` is a masked copy for the `onRequest` debug callback. */
-  readonly body?: { readonly type: 'form' | 'json'; readonly text: string; readonly shown?: string } | undefined
-  /** The request is not idempotent, so it is not retried if it may have arrived. */
-  readonly isOnce?: boolean
-  /** The body may take any time to arrive, so there is no idle timeout. */
-  readonly isLongPoll?: boolean
-  readonly signal?: AbortSignal | undefined
-}
-
-/** A complete response. A 5xx response always has the store's JSON error body. */
-export type V2Response = { readonly status: number; readonly headers: HttpHeaders; readonly text: string }
 
 export type Requester = ReturnType<typeof createRequester>
 

@@ -1,25 +1,14 @@
 /** A typed client for etcd's whole v2 API, for tools like etcdctl that need more than the `Kv` port. */
 
 import { createHttpClient } from '@cluster/http'
-import type { Random } from '@cluster/prelude'
 import * as v from 'valibot'
-import type { EtcdConnectOptions } from '../connect-options.ts'
 import { invalidEndpointHint, parseEndpointUrl } from '../endpoints.ts'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
 import { parseBody, responseToV2ApiError, tryParseBody } from './json.ts'
 import { createV2Keys, type V2AbortOptions, type V2Keys } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
-import { createRequester, type V2LoggedRequest } from './requester.ts'
-
-export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 'tls' | 'requestTimeoutMs'> & {
-  /** `http://HOST:PORT` or `https://HOST:PORT`, at least one; asked in this order until one has answered. */
-  readonly endpoints: readonly string[]
-  /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
-  readonly random: Random
-  /** Called before each request is sent, including redirects and failover. */
-  readonly onRequest?: (request: V2LoggedRequest) => void
-}
+import { createRequester, type V2ApiOptions } from './requester.ts'
 
 /** The result of a member's `/health`. `unclear` means that the body has no `health` field. */
 export type V2Health =
