@@ -7,10 +7,10 @@ import { defaultNetworkPrefix } from '@cluster/subnet'
 import { parseStoredConfig } from './await-start.ts'
 import { FlannelError } from './errors.ts'
 import { createFlannelEvents } from './events.ts'
-import { checkPeerAndPacketDrops } from './inspect/check.ts'
-import { type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
+import { checkPeerAndPacketDrops, type PeerCheckReport } from './inspect/check.ts'
+import { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
 import { buildFlannelStatus } from './inspect/service-status.ts'
-import type { FlannelPhase } from './inspect/status.ts'
+import type { FlannelPhase, FlannelStatus } from './inspect/status.ts'
 import { type JoinResult, joinNetwork } from './join-network.ts'
 import { createLeaseService, type LeaseService, runLeaseService } from './lease-service.ts'
 import { acquireLease } from './leases/acquire-lease.ts'
@@ -18,8 +18,34 @@ import { createKeyspace } from './leases/keyspace.ts'
 import { createNetworkWatchCache } from './leases/network-view.ts'
 import { Listeners } from './listeners.ts'
 import { buildLeaseAttributes } from './membership.ts'
-import { type Flannel, type FlannelExitReason, type FlannelOptions, withDefaultDependencies } from './options.ts'
+import { type FlannelOptions, withDefaultDependencies } from './options.ts'
 import { withDefaults } from './settings.ts'
+
+/** How a run ended without a failure: on the caller's signal, or because another machine holds our subnet. */
+export type FlannelExitReason = 'stopped' | 'lease-lost'
+
+export type Flannel = {
+  /**
+   * Runs until the signal aborts or another machine takes the lease. Kernel objects stay in place, so a restart loses
+   * no packets; only the udp tunnel ends with the process.
+   * @throws FlannelError if the overlay cannot work on this machine; nothing is left half-configured
+   */
+  readonly run: (signal: AbortSignal) => Promise<FlannelExitReason>
+  /** Resolves once `status().ready` is true for the first time; with `false` when the signal fires or `run` ends before. */
+  readonly ready: (signal: AbortSignal) => Promise<boolean>
+  readonly status: () => FlannelStatus
+  /**
+   * The difference between the desired and the observed kernel state. Changes nothing.
+   * @throws FlannelError `flannel/not-running` without a lease
+   */
+  readonly plan: (signal?: AbortSignal) => Promise<KernelChangePlan>
+  /**
+   * Checks the path to a peer, hop by hop.
+   * @param peer its subnet, an address in it, or its public address
+   * @throws FlannelError `flannel/unknown-peer`, `flannel/not-running`
+   */
+  readonly check: (peer: string, signal?: AbortSignal) => Promise<PeerCheckReport>
+}
 
 /**
  * Creates the overlay service for one network. It does nothing until `run` is called.

@@ -6,11 +6,11 @@
 export { FlannelError, type FlannelErrorCode } from './errors.ts'
 export type { LogMessageOverrides } from './events.ts'
 export type { ExternalInterface, ExternalInterfaceFinder } from './external.ts'
-export { createFlannel } from './flannel.ts'
+export { createFlannel, type Flannel, type FlannelExitReason } from './flannel.ts'
 export type { PathCheckStep, PeerCheckReport } from './inspect/check.ts'
 
 export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
-export type { Flannel, FlannelConfig, FlannelExitReason, FlannelOptions } from './options.ts'
+export type { FlannelConfig, FlannelOptions } from './options.ts'
 export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 // For command lines that inspect the overlay without a running service, and for multi-network mode.

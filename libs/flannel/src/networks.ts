@@ -1,5 +1,5 @@
 /** Runs several overlay networks on one machine, like `--networks` of flannel 0.5. */
-import type { Flannel, FlannelExitReason } from './options.ts'
+import type { Flannel, FlannelExitReason } from './flannel.ts'
 
 /**
  * Runs several services until the signal fires. When one ends or fails, the others are stopped.

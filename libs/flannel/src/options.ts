@@ -1,4 +1,4 @@
-/** The types for callers of the service: its options and what it returns. */
+/** The options of the service. */
 
 import type { Key, Kv } from '@cluster/kv'
 import type { Kernel, OpenUdpTunnel } from '@cluster/linux-net/state'
@@ -6,9 +6,6 @@ import { type Clock, type Logger, type Meter, type Random, silentLogger, silentM
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import type { LogMessageOverrides } from './events.ts'
 import type { ExternalInterfaceFinder } from './external.ts'
-import type { PeerCheckReport } from './inspect/check.ts'
-import type { KernelChangePlan } from './inspect/overlay.ts'
-import type { FlannelStatus } from './inspect/status.ts'
 import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 /** Operator settings. Brackets give the original flanneld's flag and default. */
@@ -76,29 +73,3 @@ export const withDefaultDependencies = ({
   meter = silentMeter,
   ...options
 }: FlannelOptions) => ({ ...options, subnetFile, clock, random, log, meter })
-
-/** How a run ended without a failure: on the caller's signal, or because another machine holds our subnet. */
-export type FlannelExitReason = 'stopped' | 'lease-lost'
-
-export type Flannel = {
-  /**
-   * Runs until the signal aborts or another machine takes the lease. Kernel objects stay in place, so a restart loses
-   * no packets; only the udp tunnel ends with the process.
-   * @throws FlannelError if the overlay cannot work on this machine; nothing is left half-configured
-   */
-  readonly run: (signal: AbortSignal) => Promise<FlannelExitReason>
-  /** Resolves once `status().ready` is true for the first time; with `false` when the signal fires or `run` ends before. */
-  readonly ready: (signal: AbortSignal) => Promise<boolean>
-  readonly status: () => FlannelStatus
-  /**
-   * The difference between the desired and the observed kernel state. Changes nothing.
-   * @throws FlannelError `flannel/not-running` without a lease
-   */
-  readonly plan: (signal?: AbortSignal) => Promise<KernelChangePlan>
-  /**
-   * Checks the path to a peer, hop by hop.
-   * @param peer its subnet, an address in it, or its public address
-   * @throws FlannelError `flannel/unknown-peer`, `flannel/not-running`
-   */
-  readonly check: (peer: string, signal?: AbortSignal) => Promise<PeerCheckReport>
-}

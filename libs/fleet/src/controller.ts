@@ -9,7 +9,6 @@ import type { Checkpointer } from './agent/checkpoint.ts'
 import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
-import type { LocalMachineIdentity } from './agent/target.ts'
 import type { FleetEvents } from './events.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
@@ -55,6 +54,12 @@ export type FleetConfig = {
 export type ControllerConfig = {
   readonly [Name in Exclude<keyof FleetConfig, 'agentView'>]-?: NonNullable<FleetConfig[Name]>
 } & { readonly seesSlice: boolean }
+
+export type LocalMachineIdentity = {
+  readonly id: string
+  /** The metadata from this machine's configuration. Metadata that is set through the API overrides it. */
+  readonly metadata: Readonly<Record<string, string>>
+}
 
 /** The dependencies that all controllers of one fleetd share. */
 export type ControllerContext = {

@@ -14,8 +14,8 @@ export {
   type MachineCertificateReport,
 } from './cluster-authority.ts'
 export type { MachineCertificate } from './ledger.ts'
-export { waitForRevocation } from './revocation.ts'
-export { type RotationEvent, type RotationOptions, rotateClusterAuthority } from './rotation.ts'
+export { type RotationOptions, waitForRevocation } from './revocation.ts'
+export { type RotationEvent, rotateClusterAuthority } from './rotation.ts'
 
 // Joining a machine to the cluster with a token.
 

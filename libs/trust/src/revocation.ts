@@ -8,8 +8,17 @@ import {
   type RevocationList,
   readRevocationLists,
 } from '@cluster/pki'
+import type { Clock } from '@cluster/prelude'
 import { type CertificateLedger, certificateKeyId } from './ledger.ts'
-import type { RotationOptions } from './rotation.ts'
+import type { MachineCredentialStorage } from './storage.ts'
+
+export type RotationOptions = {
+  /** The credentials of the machine that has the CA. */
+  readonly storage: Pick<MachineCredentialStorage, 'read'>
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly signal: AbortSignal
+}
 
 /** One CRL per CA. See `ClusterAuthority.revocationLists`. */
 export async function buildRevocationLists(

@@ -1,8 +1,7 @@
 /** The operator's side of a CA rotation. The trust manager on the CA's machine takes the steps. */
-import type { Clock } from '@cluster/prelude'
 import type { CaRotationStatus, ClusterAuthority } from './cluster-authority.ts'
 import type { MachineCertificate } from './ledger.ts'
-import type { MachineCredentialStorage } from './storage.ts'
+import type { RotationOptions } from './revocation.ts'
 
 /** The progress of `rotateClusterAuthority`. The last event is `finished` or `unfinished`. */
 export type RotationEvent =
@@ -11,14 +10,6 @@ export type RotationEvent =
   | { readonly kind: 'finished'; readonly machines: readonly MachineCertificate[] }
   /** The wait timed out or was aborted. The rotation continues when the `pending` machines have caught up or are revoked. */
   | { readonly kind: 'unfinished'; readonly pending: readonly MachineCertificate[] }
-
-export type RotationOptions = {
-  /** The credentials of the machine that has the CA. */
-  readonly storage: Pick<MachineCredentialStorage, 'read'>
-  readonly timeoutMs: number
-  readonly clock: Clock
-  readonly signal: AbortSignal
-}
 
 const pollIntervalMs = 200
 

@@ -100,7 +100,7 @@ export {
   parseEnvAssignments,
   parseEnvironmentFile,
 } from './values/exec-environment.ts'
-export { type ExecCommand, parseExecLine } from './values/exec-line.ts'
+export { parseExecLine } from './values/exec-line.ts'
 export { logLevels } from './values/read-choice-value.ts'
 export {
   exitStatuses,
@@ -114,3 +114,4 @@ export {
   parseUnsigned,
   signalNames,
 } from './values/scalars.ts'
+export type { ExecCommand } from './values/value-parser.ts'

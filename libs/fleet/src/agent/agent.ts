@@ -9,6 +9,7 @@
 
 import { createTrigger } from '@cluster/prelude'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
+import type { LocalMachineIdentity } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -28,7 +29,7 @@ import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, awaitingMachineOfReason, planAgentRound } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
-import { currentUnitsFromSystemd, type LocalMachineIdentity, targetUnitsForMachine } from './target.ts'
+import { currentUnitsFromSystemd, targetUnitsForMachine } from './target.ts'
 
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onSlowUnloadEnded'> & {
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>

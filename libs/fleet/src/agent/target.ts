@@ -8,16 +8,11 @@ import {
   targetUnits,
 } from '@cluster/scheduler'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
+import type { LocalMachineIdentity } from '../controller.ts'
 import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { wasTriggerStartRefused } from './unit-dependencies.ts'
 import { type ManagedUnit, type UnitLifecycle, unitFileHashAtLaunch, unitFileHashOnDisk } from './unit-fsm.ts'
-
-export type LocalMachineIdentity = {
-  readonly id: string
-  /** The metadata from this machine's configuration. Metadata that is set through the API overrides it. */
-  readonly metadata: Readonly<Record<string, string>>
-}
 
 /** Whether a unit may belong on this machine: scheduled here, or global. */
 export const isScheduledHereOrGlobal = (unit: RegistryUnit | undefined, ownId: string): boolean =>

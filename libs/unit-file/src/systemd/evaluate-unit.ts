@@ -10,10 +10,10 @@ import { type KnownOption, knownOption } from '../syntax/known-options.ts'
 import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, wordsUntilError } from '../syntax/words.ts'
-import type { ExecCommand, SpecifierExpander } from '../values/exec-line.ts'
 import { obsoleteKeyWarnings } from '../values/obsolete-keys.ts'
 import { readValue } from '../values/read-value.ts'
 import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
+import type { ExecCommand, SpecifierExpander } from '../values/value-parser.ts'
 import {
   type ParseAbortErrno,
   readSections,

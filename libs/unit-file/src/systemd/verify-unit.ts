@@ -6,9 +6,9 @@ import { valueOr } from '@cluster/prelude'
 import { escapePath } from '../names/escape.ts'
 import { simplifyPath } from '../names/path-text.ts'
 import { isSliceName, pathOfUnitName, type UnitNameParts, type UnitType } from '../names/unit-name.ts'
-import type { ExecCommand } from '../values/exec-line.ts'
 import { parseBoolean, parseUnsigned } from '../values/scalars.ts'
 import type { BadUnitSettingKind, UnitMessage } from '../values/unit-message.ts'
+import type { ExecCommand } from '../values/value-parser.ts'
 
 export type VerifyResult = {
   /** The reason, if the load state is `bad-setting`. */

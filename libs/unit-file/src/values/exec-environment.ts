@@ -5,7 +5,7 @@
 import { decodeBytes, isValidUtf8 } from '../syntax/byte-text.ts'
 import { stripWhitespace } from '../syntax/source.ts'
 import { splitWords, variableSplitSyntax } from '../syntax/words.ts'
-import type { ExecCommand } from './exec-line.ts'
+import type { ExecCommand } from './value-parser.ts'
 
 /** Variables by name. */
 export type Environment = ReadonlyMap<string, string>

@@ -1,6 +1,5 @@
 /** Command lines (`ExecStart=` and relatives) as systemd 252 reads them. Rules: docs/rules/unit-files.md §4.1. */
 
-import type { Result } from '@cluster/prelude'
 import { isPathLengthValid, simplifyPath } from '../names/path-text.ts'
 import {
   cEscapedWordSyntax,
@@ -10,19 +9,13 @@ import {
   skipSeparators,
 } from '../syntax/words.ts'
 import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
-import { errorFinding, warningFinding } from './value-parser.ts'
-
-/** The flags of a command's prefixes, in the order in which D-Bus lists them. */
-export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient' | 'no-env-expand'
-
-/** One command: specifiers expanded, variables not. */
-export type ExecCommand = {
-  /** The simplified path of the program. systemd looks up a name without a slash when the unit starts. */
-  readonly path: string
-  /** `argv[0]` is the path as written, or the word behind an `@` command. */
-  readonly argv: readonly string[]
-  readonly flags: readonly ExecFlag[]
-}
+import {
+  type ExecCommand,
+  type ExecFlag,
+  errorFinding,
+  type SpecifierExpander,
+  warningFinding,
+} from './value-parser.ts'
 
 /** The commands of one `Exec…=` value, and systemd's messages about it. */
 export type ExecLine = {
@@ -32,9 +25,6 @@ export type ExecLine = {
   /** The error is fatal: systemd refuses the unit. */
   readonly fatal: boolean
 }
-
-/** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
-export type SpecifierExpander = (word: string) => Result<string, { readonly message: string }>
 
 type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolean; readonly path: string }
 

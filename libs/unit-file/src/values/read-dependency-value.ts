@@ -3,7 +3,6 @@
 import { err } from '@cluster/prelude'
 import { instantiate, parseUnitName, unitNameParts, unitTypes } from '../names/unit-name.ts'
 import { unquotedKeepEscapesSyntax, unquotedWordSyntax } from '../syntax/words.ts'
-import type { SpecifierExpander } from './exec-line.ts'
 import {
   acceptedValue,
   acceptOrIgnore,
@@ -12,6 +11,7 @@ import {
   expandPath,
   ignoredValue,
   type ParsedValue,
+  type SpecifierExpander,
   specifierErrorFinding,
   type TextOrFinding,
   type ValueInput,

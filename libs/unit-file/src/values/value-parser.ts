@@ -1,10 +1,24 @@
 /** Types and combinators shared by the value parsers, which correspond to systemd's `config_parse_*` functions. */
-import { ok } from '@cluster/prelude'
+import { ok, type Result } from '@cluster/prelude'
 import { isNormalizedPath, simplifyPath } from '../names/path-text.ts'
 import type { KnownOption, OptionType } from '../syntax/known-options.ts'
 import { type WordSyntax, wordsUntilError } from '../syntax/words.ts'
-import type { ExecCommand, SpecifierExpander } from './exec-line.ts'
 import type { ValueErrorKind, ValueFinding } from './unit-message.ts'
+
+/** The flags of a command's prefixes, in the order in which D-Bus lists them. */
+export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient' | 'no-env-expand'
+
+/** One command: specifiers expanded, variables not. */
+export type ExecCommand = {
+  /** The simplified path of the program. systemd looks up a name without a slash when the unit starts. */
+  readonly path: string
+  /** `argv[0]` is the path as written, or the word behind an `@` command. */
+  readonly argv: readonly string[]
+  readonly flags: readonly ExecFlag[]
+}
+
+/** Replaces specifiers in one word; the error's message is systemd's, such as `Invalid slot`. */
+export type SpecifierExpander = (word: string) => Result<string, { readonly message: string }>
 
 /** The result of parsing a value. */
 export type ParsedValue = {
