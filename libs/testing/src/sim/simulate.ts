@@ -35,6 +35,7 @@ export function simulate(seed: number, options: SimOptions = {}): SimOutcome {
   const run = new RaftRun(seed, options)
   let violation: string | undefined
   try {
+    run.start()
     run.injectFaults()
     run.recover()
   } catch (error) {
@@ -49,7 +50,7 @@ class RaftRun {
   readonly world: SimulationEnvironment
   readonly checker = new RaftInvariantChecker()
   readonly #isDetailed: boolean
-  readonly #servers: ReadonlyMap<string, Server>
+  readonly #servers = new Map<string, Server>()
   #nextValue = 1
   /** The number of commands known to have taken effect. Every later operation must see at least these. */
   #completed = 0
@@ -57,6 +58,10 @@ class RaftRun {
   constructor(seed: number, { isDetailed = false }: SimOptions) {
     this.world = new SimulationEnvironment(seed)
     this.#isDetailed = isDetailed
+  }
+
+  /** Starts the servers. This is not done by the constructor, because a start can already violate an invariant. */
+  start(): void {
     const environment = {
       world: this.world,
       checker: this.checker,
@@ -65,7 +70,7 @@ class RaftRun {
     }
     const founders = allIds.slice(0, this.world.faults.founders)
     const snapshotOf = (id: string) => (founders.includes(id) ? firstSnapshot(founders) : undefined)
-    this.#servers = new Map(allIds.map((id) => [id, new Server(id, snapshotOf(id), environment)]))
+    for (const id of allIds) this.#servers.set(id, new Server(id, snapshotOf(id), environment))
   }
 
   #elected(leader: Server): void {
