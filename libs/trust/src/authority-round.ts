@@ -1,8 +1,9 @@
 /** The reconcile round of the machine that has the CA: it publishes CRLs and the trust bundle, renews certificates, and advances a rotation. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { trustStoreKeyPaths } from '@cluster/auth'
 import type { Key, Kv, KvEntry } from '@cluster/kv'
-import { joinPem, type RevocationList } from '@cluster/pki'
+import { type Certificate, joinPem, type RevocationList } from '@cluster/pki'
 import type { Clock, Logger } from '@cluster/prelude'
 import type { ClusterAuthority, MachineCertificateReport } from './cluster-authority.ts'
 
@@ -71,10 +72,19 @@ export function createCaReconciler(options: CaReconcilerOptions) {
     for (const { machine, certificate, isRenewal } of await authority.machines()) {
       if (certificate.notAfter < now()) continue
       const renews = authority.needsRenewal(certificate, lifetimeMs, now()) && (await isPresent(machine, signal))
-      const { pem, serial } = renews ? await authority.renew(certificate, lifetimeMs, now()) : certificate
-      if (!(renews || isRenewal) || sent.has(serial) || reports.get(machine)?.certificate.serial === serial) continue
+      const latest = renews ? await authority.renew(certificate, lifetimeMs, now()) : certificate
+      const { pem, serial } = latest
+      if (!(renews || isRenewal) || sent.has(serial) || isEquivalent(latest, reports.get(machine)?.certificate))
+        continue
       await publish(keys.certificate(machine), pem)
       sent.add(serial)
     }
   }
 }
+
+/**
+ * A machine refuses a certificate with the issuer and expiry of its own, so offering it again would loop. The CA's
+ * machine can get two such certificates in one second, because it also renews its own without the store.
+ */
+const isEquivalent = (offered: Certificate, held: Certificate | undefined): boolean =>
+  held !== undefined && isDeepStrictEqual(offered.issuer, held.issuer) && +offered.notAfter === +held.notAfter
