@@ -23,7 +23,7 @@ import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
-import { createStateFile } from './record-file.ts'
+import { createCheckpointFile } from './record-file.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
@@ -81,7 +81,7 @@ export async function composeFleetd(
       drainOnStop: config.drainOnStop,
     },
     isRestarting: isSystemdRestartingService,
-    records: createStateFile(recordPath(config)),
+    records: createCheckpointFile(recordPath(config)),
     store: store.members,
     certificates: trust?.certificates(kv),
     readLog: (query) =>
@@ -165,11 +165,11 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   const apiPath = join(dirname(recordPath(config)), 'store-api')
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.
-  const known = config.trustDir === '' ? undefined : createStateFile(join(config.trustDir, 'store-members'))
+  const known = config.trustDir === '' ? undefined : createCheckpointFile(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
     members: known && { before: await known.read(), keep: known.write },
-    memory: { path: apiPath, ...createStateFile(apiPath) },
+    memory: { path: apiPath, ...createCheckpointFile(apiPath) },
     username: config.etcdUsername || undefined,
     password: config.etcdPassword.reveal(),
     tls,

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createStateFile } from './record-file.ts'
+import { createCheckpointFile } from './record-file.ts'
 
 let folder: string
 beforeEach(async () => {
@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }))
 
 it('gives back what was written, and nothing before', async () => {
-  const file = createStateFile(join(folder, 'deep', 'record.json'))
+  const file = createCheckpointFile(join(folder, 'deep', 'record.json'))
   expect(await file.read()).toBeUndefined()
   await file.write('one')
   await file.write('two')
@@ -21,7 +21,7 @@ it('gives back what was written, and nothing before', async () => {
 
 it('names the file that cannot be used', async () => {
   await writeFile(join(folder, 'file'), '')
-  const file = createStateFile(join(folder, 'file', 'record.json'))
+  const file = createCheckpointFile(join(folder, 'file', 'record.json'))
   await expect(file.read()).rejects.toMatchObject({ code: 'fleet/local-record' })
   await expect(file.write('x')).rejects.toThrow(join(folder, 'file', 'record.json'))
 })

@@ -6,7 +6,7 @@ import { type CheckpointStorage, FleetError } from '@cluster/fleet'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 
 /** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
-export function createStateFile(path: string): CheckpointStorage {
+export function createCheckpointFile(path: string): CheckpointStorage {
   return {
     read: () =>
       readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {

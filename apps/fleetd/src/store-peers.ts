@@ -13,7 +13,7 @@ import {
   type StoreMembersApi,
 } from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
-import { createStateFile } from './record-file.ts'
+import { createCheckpointFile } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */
 export type StorePeers = {
@@ -76,7 +76,7 @@ export async function resolveMembership(
 
 const askEveryMs = 1000
 
-const peersFile = (directory: string) => createStateFile(`${resolve(directory)}.peers`)
+const peersFile = (directory: string) => createCheckpointFile(`${resolve(directory)}.peers`)
 
 /**
  * Saves the member list next to the data directory until the signal fires. The first machine has only itself in

@@ -55,13 +55,19 @@ export type FlagSetting = { readonly value: unknown; readonly source: FlagSource
  */
 export function withDefaults<F extends Flags>(flags: F, settings: ReadonlyMap<string, FlagSetting>): ParsedFlags<F> {
   return {
-    values: mapFlags<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),
-    sources: mapFlags<ParsedFlags<F>['sources']>(flags, (key) => settings.get(key)?.source ?? { kind: 'default' }),
+    values: recordFromFlags<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),
+    sources: recordFromFlags<ParsedFlags<F>['sources']>(
+      flags,
+      (key) => settings.get(key)?.source ?? { kind: 'default' },
+    ),
   }
 }
 
 /** Builds a record with one entry per flag. The caller guarantees the types of the entries. */
-export function mapFlags<Mapped extends object>(flags: Flags, map: (key: string, flag: Flag) => unknown): Mapped {
+export function recordFromFlags<Mapped extends object>(
+  flags: Flags,
+  map: (key: string, flag: Flag) => unknown,
+): Mapped {
   const mapped = Object.fromEntries(Object.entries(flags).map(([key, flag]) => [key, map(key, flag)]))
   const isComplete = (record: object): record is Mapped => Object.keys(flags).every((key) => key in record)
   assert(isComplete(mapped), 'every flag has an entry')

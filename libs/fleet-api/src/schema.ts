@@ -444,7 +444,7 @@ export const watchEventSchemas = {
   'state-gone': object({ machineId: withWireName('machineID', v.string()), name: v.string() }),
   machine: wrapped('machine', machine),
   'machine-gone': object({ machineId: withWireName('id', v.string()) }),
-  /** The events so far add up to the cluster at one revision of the store. */
+  /** The client now has the complete state of the cluster as of one revision of the store. */
   synced: object({}),
 }
 

@@ -10,7 +10,7 @@ import { DeadlineTracker } from './deadlines.ts'
 import { type ExchangeHandler, type ExchangeServeOptions, withDefaultExchangeLimits } from './exchange.ts'
 import { Connection, type SharedListenerState } from './fast-connection.ts'
 import { listenerBaseUrl, startListening } from './listen-on.ts'
-import { tooManyConnections } from './parse-head.ts'
+import { tooManyConnectionsResponse } from './parse-head.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 import { limitHandshakes } from './tls-handshakes.ts'
@@ -58,7 +58,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     }
     refusals.add('too many connections', socket.remoteAddress)
     if (beyond > Math.min(rejectedMax, Math.ceil(capacity.connectionsMax / 8))) socket.destroy()
-    else new Connection(socket, context).reject(tooManyConnections)
+    else new Connection(socket, context).reject(tooManyConnectionsResponse)
   }
   const socketOptions = {
     // A client may half-close the connection and still wait for the response.

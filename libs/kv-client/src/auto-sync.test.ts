@@ -2,14 +2,14 @@ import { seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { autoSyncEndpoints } from './auto-sync.ts'
-import { createEndpoints } from './endpoints.ts'
+import { createEndpointPool } from './endpoints.ts'
 
 const [a, b, c] = ['https://a:1', 'https://b:1', 'https://c:1']
 
 function start(given: string, before?: string) {
   const [clock, random, stop] = [createManualClock(), seededRandom(1), new AbortController()]
   onTestFinished(() => stop.abort())
-  const endpoints = createEndpoints([given], clock, random)
+  const endpoints = createEndpointPool([given], clock, random)
   const kept: string[] = []
   let listed: readonly string[] | undefined
   const list = async () => listed ?? Promise.reject(new Error('away'))

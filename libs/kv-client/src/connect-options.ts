@@ -3,7 +3,7 @@ import type { ClientTls, HttpClient } from '@cluster/http'
 import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { createEndpoints } from './endpoints.ts'
+import { createEndpointPool } from './endpoints.ts'
 
 export type SavedMemberList = {
   /** The member list that the previous run saved through `keep`; `undefined` if there is none. */
@@ -62,6 +62,6 @@ export function createEtcdClientState(options: EtcdConnectOptions) {
   const { prefix = '/', password = '', requestTimeoutMs = 1000, probeMs = 1000 } = options
   const { clock = systemClock, random = systemRandom, log = silentLogger } = options
   checkPrefix(prefix)
-  const endpoints = createEndpoints(options.endpoints, clock, random)
+  const endpoints = createEndpointPool(options.endpoints, clock, random)
   return { ...options, endpoints, root: prefix, password, requestTimeoutMs, probeMs, clock, random, log }
 }

@@ -1,14 +1,14 @@
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
-import { createEndpoints } from './endpoints.ts'
+import { createEndpointPool } from './endpoints.ts'
 
 const [a, b, c] = ['http://a:1', 'http://b:1', 'http://c:1'] as const
 
 function start(first = 0) {
   const clock = createManualClock()
   const random = { next: () => first }
-  return { clock, endpoints: createEndpoints([a, b, c], clock, random) }
+  return { clock, endpoints: createEndpointPool([a, b, c], clock, random) }
 }
 
 describe('endpoints', () => {
@@ -53,7 +53,7 @@ describe('endpoints', () => {
     ['HTTPS://Host:2379', 'https://host:2379'],
     ['http://[::1]:2379', 'http://[::1]:2379'],
   ])('%s is %s', (input, origin) => {
-    expect(createEndpoints([input, input], createManualClock(), seededRandom(1)).all).toEqual([origin])
+    expect(createEndpointPool([input, input], createManualClock(), seededRandom(1)).all).toEqual([origin])
   })
 
   it.each([
@@ -65,13 +65,13 @@ describe('endpoints', () => {
     ['http://user:secret@a'],
     [''],
   ])('%j is none', (input) => {
-    const make = () => createEndpoints([input], createManualClock(), seededRandom(1))
+    const make = () => createEndpointPool([input], createManualClock(), seededRandom(1))
     expect(make).toThrowError(expect.objectContaining({ code: 'kv-client/invalid-endpoint' }))
     expect(make).toThrowError(expect.objectContaining({ message: expect.not.stringContaining('secret') }))
   })
 
   it('are needed', () => {
-    expect(() => createEndpoints([], createManualClock(), seededRandom(1))).toThrowError(
+    expect(() => createEndpointPool([], createManualClock(), seededRandom(1))).toThrowError(
       expect.objectContaining({ code: 'kv-client/invalid-endpoint' }),
     )
   })

@@ -8,7 +8,7 @@ import { KvClientError } from './errors.ts'
 /** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash. */
 export type Endpoint = string
 
-export type Endpoints = ReturnType<typeof createEndpoints>
+export type Endpoints = ReturnType<typeof createEndpointPool>
 
 const backoff = { initialMs: 200, maxMs: 10_000 }
 
@@ -16,7 +16,7 @@ const backoff = { initialMs: 200, maxMs: 10_000 }
  * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
  * @throws KvClientError `kv-client/invalid-endpoint`
  */
-export function createEndpoints(urls: readonly string[], clock: Clock, random: Random) {
+export function createEndpointPool(urls: readonly string[], clock: Clock, random: Random) {
   let all = [...new Set(urls.map(parseEndpoint))]
   if (all.length === 0) throw invalidEndpoint('no endpoint of the store was given')
   const resting = new Map<Endpoint, { readonly failures: number; readonly untilMs: number }>()

@@ -26,7 +26,7 @@ export type Policy = {
    * the unit before it is scheduled there again.
    */
   readonly lostPlaces: 'kept-until-another-fits' | 'given-up'
-  /** Trap 6: the stored target state is not a valid one. `wanted`: anything but `inactive` is scheduled. */
+  /** How an invalid stored target state is treated. `wanted`: the unit is scheduled (docs/rules/fleet.md trap 6). */
   readonly unknownTargetState: 'inactive' | 'wanted'
   /**
    * Trap 7: the unit has no target state. `wanted`: the engine schedules it, and the agent loads it but never starts

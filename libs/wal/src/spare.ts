@@ -43,7 +43,7 @@ export class SpareSegment {
     return this.#state.kind === 'ready'
   }
 
-  /** The share of the spare that is zero-filled, from 0 to 1. */
+  /** The share of the preallocated segment file that is zero-filled, from 0 to 1. */
   get progress(): number {
     if (this.#state.kind === 'ready') return 1
     return this.#state.kind === 'none' ? 0 : this.#state.filledBytes / this.#sizeBytes

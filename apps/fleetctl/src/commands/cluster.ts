@@ -30,8 +30,8 @@ import type { Context } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
 import {
   type ClusterPaths,
-  clusterPathFlags,
   defineRootOnlySubcommand,
+  machineDirectoryFlags,
   openLocalClusterCa,
   resolveClusterPaths,
 } from '../machines/cluster-files.ts'
@@ -40,7 +40,7 @@ import { joinAndListMembers } from '../machines/store-members.ts'
 import { settingsError } from '../print/messages.ts'
 
 const initFlags = {
-  ...clusterPathFlags,
+  ...machineDirectoryFlags,
   machineId: stringFlag({ placeholder: 'ID', help: 'If fleetd is told another ID than that in /etc/machine-id' }),
   port: integerFlag({ default: 2379, help: 'The first of three ports: store, its members, machines that join' }),
 }
@@ -48,7 +48,7 @@ const initFlags = {
 const joinFlags = { ...initFlags, store: booleanFlag({ help: 'This machine keeps the store, too' }) }
 
 const rotateFlags = {
-  ...clusterPathFlags,
+  ...machineDirectoryFlags,
   timeout: integerFlag({ default: 120, help: 'How many seconds to wait for the machines' }),
 }
 
@@ -133,7 +133,7 @@ async function refuseOtherStore({ runProgram, signal }: Context, path: string, c
   const taken = writtenKeys.find((key) => conf.get(key) !== undefined)
   if (taken !== undefined)
     throw settingsError(`${path} sets ${taken} already`, 'remove that line, and try again; nothing was changed')
-  if (path !== clusterPathFlags.config.default) return
+  if (path !== machineDirectoryFlags.config.default) return
   if ((await runProgram(['systemctl', '--quiet', 'is-active', 'fleetd.service'], signal)) !== 0) return
   throw nothingChanged(
     'fleetd runs already, and would go on with the store that it has',

@@ -9,8 +9,8 @@ import { createFileCredentialStorage } from '@cluster/trust/files'
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import {
-  clusterPathFlags,
   defineRootOnlySubcommand,
+  machineDirectoryFlags,
   openLocalClusterCa,
   resolveClusterPaths,
 } from '../machines/cluster-files.ts'
@@ -32,7 +32,7 @@ const revoke = defineRootOnlySubcommand({
     'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
     'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
   examples,
-  flags: clusterPathFlags,
+  flags: machineDirectoryFlags,
   argsMax: 1,
   errorPrefix: 'Error revoking a machine: ',
   run: async (context, { args: [wanted = ''], flags }) => {

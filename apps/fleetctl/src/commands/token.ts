@@ -4,8 +4,8 @@ import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } fr
 import type { Context } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import {
-  clusterPathFlags,
   defineRootOnlySubcommand,
+  machineDirectoryFlags,
   openLocalClusterCa,
   resolveClusterPaths,
 } from '../machines/cluster-files.ts'
@@ -22,7 +22,7 @@ const create = defineRootOnlySubcommand({
     'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
   examples,
   flags: {
-    ...clusterPathFlags,
+    ...machineDirectoryFlags,
     minutes: integerFlag({ default: 60, help: 'How long the token is good' }),
     replace: stringFlag({
       placeholder: 'ID',

@@ -10,7 +10,7 @@ import type { Context } from '../context.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
 
 /** Where a machine keeps its configuration, its certificates and its store. */
-export const clusterPathFlags = {
+export const machineDirectoryFlags = {
   config: stringFlag({ placeholder: 'FILE', default: defaultConfigFile, help: 'Configuration of fleetd' }),
   dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
 }

@@ -44,7 +44,7 @@ type Next =
   | { readonly kind: 'taken'; readonly by: string }
 
 export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) {
-  const { kv, view, config, clock, random, events } = options
+  const { kv, view, clock, random, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
   const subnet = describeSubnet(lease.subnet)
@@ -131,21 +131,13 @@ export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) 
 
   /** Acquires the same subnet again; `'taken'` if another machine has it. */
   async function recreate(signal: AbortSignal): Promise<'taken' | 'done'> {
-    const applicant = { config, publicIp: wanted.publicIp, only: lease.subnet }
-    const acquiring = { ...options, applicant, attributes: wanted, deadlineMs: restoreApartMs }
-    try {
-      const again = await acquireLease(acquiring, signal)
-      if (again === undefined) return 'done'
-      lease = again
-      found = undefined
-      renewAtMs = nextRenewalMs(options, lease)
-      events.leaseRecreated({ subnet })
-      return 'done'
-    } catch (error) {
-      if (!isClusterError(error, 'flannel/lease-taken')) throw error
-      events.leaseTaken({ subnet, by: error.message })
-      return 'taken'
-    }
+    const again = await reacquireLease(options, lease, wanted, signal)
+    if (again === 'taken' || again === undefined) return again ?? 'done'
+    lease = again
+    found = undefined
+    renewAtMs = nextRenewalMs(options, lease)
+    events.leaseRecreated({ subnet })
+    return 'done'
   }
 
   return {
@@ -198,6 +190,23 @@ export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) 
         forget()
       }
     },
+  }
+}
+
+/** Acquires the subnet of a lease whose key is gone; `undefined` if the signal has aborted. */
+async function reacquireLease(
+  options: JoinedOverlay,
+  lost: HeldLease,
+  attributes: LeaseAttributes,
+  signal: AbortSignal,
+) {
+  const applicant = { config: options.config, publicIp: attributes.publicIp, only: lost.subnet }
+  try {
+    return await acquireLease({ ...options, applicant, attributes, deadlineMs: restoreApartMs }, signal)
+  } catch (error) {
+    if (!isClusterError(error, 'flannel/lease-taken')) throw error
+    options.events.leaseTaken({ subnet: describeSubnet(lost.subnet), by: error.message })
+    return 'taken' as const
   }
 }
 

@@ -19,7 +19,7 @@ export type MachineLoss = {
  */
 export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: number; deletedGraceMs: number }) {
   const losses = new Map<string, MachineLoss>()
-  /** When its key's expiry or deletion proves a machine lost; `undefined` after a recent store outage. */
+  /** The time from which a machine without a key counts as lost; `undefined` after a recent store outage. */
   const certainFromMs = (machine: string): number | undefined => {
     const loss = losses.get(machine)
     if (loss?.healthySinceMs === undefined || loss.atMs - loss.healthySinceMs < ttlMs) return undefined

@@ -26,7 +26,7 @@ import {
   sanitizedLineSchema,
   sanitizedLinesSchema,
   sanitizeLine,
-  sanitizeReport,
+  sanitizeUnitReport,
   unitReportSchema,
 } from './stored-value.ts'
 
@@ -181,7 +181,7 @@ export const encodeUnitState = ({ loadState, activeState, subState, machine, has
     subState,
     machineState: { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' },
     unitHash: hash,
-    report: report === undefined ? undefined : encodeAgentUnitReport(sanitizeReport(report)),
+    report: report === undefined ? undefined : encodeAgentUnitReport(sanitizeUnitReport(report)),
   })
 
 const unitStateSchema = caseInsensitiveObjectSchema({
@@ -240,7 +240,7 @@ export const encodeCompletionRecord = ({ machine, bootId, hash, ...report }: Uni
     report:
       report.reason === undefined && report.order === undefined
         ? undefined
-        : encodeAgentUnitReport(sanitizeReport(report)),
+        : encodeAgentUnitReport(sanitizeUnitReport(report)),
   })
 
 const endedRunSchema = caseInsensitiveObjectSchema({

@@ -105,7 +105,7 @@ export const metadataSchema = lenientSchema((json) => {
 /** A field as a sanitized unit report; `undefined` if it is not one. */
 export const unitReportSchema = lenientSchema((json) => {
   const report = json === undefined ? undefined : decodeAgentUnitReport(json)
-  return report && sanitizeReport(report)
+  return report && sanitizeUnitReport(report)
 })
 
 /** The text as one line of limited length, with visible control characters. */
@@ -114,7 +114,14 @@ export function sanitizeLine(text: string): string {
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-export function sanitizeReport({ invocation, job, order, hasEnded, reason, start }: AgentUnitReport): AgentUnitReport {
+export function sanitizeUnitReport({
+  invocation,
+  job,
+  order,
+  hasEnded,
+  reason,
+  start,
+}: AgentUnitReport): AgentUnitReport {
   return {
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },

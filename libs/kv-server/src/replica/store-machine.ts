@@ -52,7 +52,7 @@ function* eachPart(open: () => SnapshotChunkIterator): Iterable<Uint8Array> {
   }
 }
 
-/** @param codec for the texts in commands; default: plain JavaScript */
+/** @param codec converts keys and values to bytes; the default is portable, and slower than `Buffer` */
 export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): ZeroCopyCommandCodec<Command> => ({
   encodedSizeMax,
   encode: (command, bytes, offset) => encodeCommand(command, bytes, offset, codec),

@@ -26,7 +26,7 @@ const earlierLogPrefix = ', which had incarnation, term and index '
 export type HandshakeRejection = {
   readonly status: number
   readonly reason: string
-  /** Shown in the status of the member that refuses. */
+  /** The health problem that this member reports after it has refused the peer's stream. */
   readonly problem?: string
 }
 
