@@ -90,7 +90,7 @@ export class Machine {
     const { hasFailed, isFull } = this.disk
     const isDiskFault =
       (hasFailed && ['wal/no-space', 'wal/broken', 'replica/force-marker'].includes(code)) ||
-      (isFull && view === undefined && code === 'wal/no-space')
+      (isFull && (code === 'replica/force-marker' || (view === undefined && code === 'wal/no-space')))
     const isRemoved = code === 'kv-server/removed' && this.history.removed.has(this.id)
     if (isRemoved || this.allowedExits.includes(code)) {
       // Only a committed removal proves that a majority has everything that this member has.
