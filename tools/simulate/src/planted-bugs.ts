@@ -502,6 +502,20 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'state.positions.length > 0',
   },
   {
+    name: 'stray-request-ignored',
+    about: 'a leader never answers a snapshot request that is out of sequence',
+    file: 'libs/replica/src/apply/snapshot-exchange.ts',
+    find: 'else if (isRepeated) await',
+    replace: 'else if (false) await',
+  },
+  {
+    name: 'close-stops-at-error',
+    about: 'a member does not close its log if an unfinished snapshot cannot be removed',
+    file: 'libs/replica/src/apply/snapshot-exchange.ts',
+    find: ".catch(this.#warn('an unfinished snapshot cannot be removed'))",
+    replace: '',
+  },
+  {
     name: 'snapshot-not-adopted',
     about: "a start does not record a leader's snapshot that its log has missed",
     file: 'libs/wal/src/open-log.ts',

@@ -15,7 +15,7 @@ parentPort?.on('message', async ({ first, count }: SeedRange) => parentPort?.pos
 
 /** Every fourth seed simulates the whole store, which takes longer. The others simulate only consensus. */
 const runSeed = async (seed: number, options?: SimOptions): Promise<SimOutcome> =>
-  seed % 4 === 0 ? simulateStore(seed, options) : simulate(seed, options)
+  seed % 4 === 0 ? simulateStore(seed / 4, options) : simulate(seed, options)
 
 async function runRange(first: number, count: number): Promise<RangeResult> {
   let entries = 0

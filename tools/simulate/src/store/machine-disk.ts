@@ -29,6 +29,7 @@ export class MachineDisk {
   readonly #options: MachineDiskOptions
   #volume: Volume
   #isFull = false
+  #failingKind: DiskOperation['kind'] | undefined
   /** The disk has given this process an error, so the process may exit. */
   hasFailed = false
 
@@ -60,6 +61,11 @@ export class MachineDisk {
     this.#isFull = true
     this.#volume.disk.capacityBytes = 0
     world.timeline.after(durationMs, () => this.free())
+  }
+
+  /** Makes this process's next operation of this kind fail with EIO. */
+  failNext(kind: DiskOperation['kind']): void {
+    this.#failingKind = kind
   }
 
   free(): void {
@@ -101,6 +107,7 @@ export class MachineDisk {
   #use(disk: MemoryDisk): void {
     this.#volume.disk = disk
     this.hasFailed = false
+    this.#failingKind = undefined
     disk.capacityBytes = this.#isFull ? 0 : Number.POSITIVE_INFINITY
     disk.onOperation = (operation) => (disk === this.#volume.disk ? this.#faultOf(operation) : { kind: 'power-cut' })
   }
@@ -110,8 +117,9 @@ export class MachineDisk {
     // Directory operations are rare and the most error-prone, so they get more faults.
     const weight = kind === 'write' ? 0.2 : kind === 'sync' ? 1 : 3
     if (world.chance(0.004 * weight)) audit()
-    if (!world.chance(0.005 * weight * world.faults.tornWrites)) return undefined
-    if (world.chance(0.7)) {
+    if (kind === this.#failingKind) this.#failingKind = undefined
+    else if (!world.chance(0.005 * weight * world.faults.tornWrites)) return undefined
+    else if (world.chance(0.7)) {
       crash(` before the ${kind} of ${path}`)
       return { kind: 'power-cut' }
     }

@@ -2,7 +2,7 @@
  * The network under the members' real transport: it carries handshakes, frames and plain requests between peer ports.
  * Frames are lost, duplicated and reordered, which is harsher than TCP and which the replica must tolerate.
  */
-import { decodePeerMessage, type MembershipView, type PeerNetwork, type StreamTransport } from '@cluster/replica/parts'
+import { decodePeerMessage, type MembershipView, type PeerMessage, type PeerNetwork, type StreamTransport } from '@cluster/replica/parts'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import type { Process } from './process.ts'
@@ -33,6 +33,8 @@ export class Network {
   readonly #listeners = new Map<string, Listener>()
   /** For each machine whose streams of entries are stalled, the frames in its socket buffers. */
   readonly #stalled = new Map<string, (() => void)[]>()
+  /** If set, it sees every message that is sent, and may deliver a copy of it later. */
+  tap: ((message: PeerMessage, deliver: () => void) => void) | undefined
 
   constructor(world: SimulationEnvironment, isDetailed: boolean) {
     this.#world = world
@@ -138,6 +140,7 @@ export class Network {
       stalled?.push(() => deliver(frame))
       const isSent = stalled !== undefined || world.carry(link, () => deliver(frame))
       if (this.#isDetailed) world.sayMessage({ ...decodePeerMessage(frame), ...link }, isSent)
+      this.tap?.(decodePeerMessage(frame), () => deliver(frame))
       return true
     }
     return { kind: 'open', sender: { send, close: () => void client.process.after(0, closeClient) } }

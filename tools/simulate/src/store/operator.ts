@@ -6,11 +6,19 @@ import { type MembersRequest, requestMembers } from './members-api.ts'
 import { peerUrlOf } from './network.ts'
 import { emptyVolume } from './volume.ts'
 
-const pollMs = 100
+const retryMs = 1_500
 /** Faults are suspended if they keep a step from succeeding for this long. */
 const withFaultsMsMax = 4_000
 /** A restart, split votes and a snapshot may follow each other. */
 const withoutFaultsMsMax = 20_000
+
+type WaitOptions = {
+  /** Called at once, and then every 1.5 s. */
+  readonly retry?: () => void
+  readonly pollMs?: number
+  /** How long the wait may take without faults. */
+  readonly timeoutMs?: number
+}
 
 export class Operator {
   readonly cluster: Cluster
@@ -37,22 +45,19 @@ export class Operator {
     await this.sleep(msMax * this.world.random.next())
   }
 
-  /**
-   * Waits until `findProblem` returns undefined. Without faults that must happen soon.
-   *
-   * @param retry called at once, and then every 1.5 s
-   */
-  async waitFor(findProblem: () => string | undefined, retry?: () => void): Promise<void> {
+  /** Waits until `findProblem` returns undefined. Without faults that must happen soon. */
+  async waitFor(findProblem: () => string | undefined, options: WaitOptions = {}): Promise<void> {
+    const { retry, pollMs = 100, timeoutMs = withoutFaultsMsMax } = options
     const { world } = this
     let sinceMs = world.timeline.nowMs
     for (let polls = 0, problem = findProblem(); problem !== undefined; polls += 1, problem = findProblem()) {
       const waitedMs = world.timeline.nowMs - sinceMs
-      if (waitedMs > withoutFaultsMsMax) violated('a healed cluster makes progress', problem)
+      if (waitedMs > timeoutMs) violated('a healed cluster makes progress', problem)
       if (waitedMs > withFaultsMsMax && world.hasFaults) {
         this.suspendFaults()
         sinceMs = world.timeline.nowMs
       }
-      if (polls % 15 === 0) retry?.()
+      if ((polls * pollMs) % retryMs === 0) retry?.()
       await this.sleep(pollMs)
     }
   }
@@ -121,14 +126,14 @@ export class Operator {
     this.join(machine)
     await this.waitFor(
       () => (machine.id === '' ? `${machine.name} did not join` : undefined),
-      () => this.requestAddition(this.anyMember(), machine),
+      { retry: () => this.requestAddition(this.anyMember(), machine) },
     )
   }
 
   async remove(id: string): Promise<void> {
     await this.waitFor(
       () => (this.cluster.history.removed.has(id) ? undefined : `${id} was not removed`),
-      () => this.request(this.anyMember(), { method: 'DELETE', path: `/${id}` }),
+      { retry: () => this.request(this.anyMember(), { method: 'DELETE', path: `/${id}` }) },
     )
   }
 

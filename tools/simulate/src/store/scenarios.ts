@@ -2,7 +2,7 @@
  * What an operator does during a run. Each scenario states what the store still guarantees, and leaves the cluster in a
  * state from which it must recover. The run's random faults continue, except where a guarantee needs them suspended.
  */
-import { violated } from '@cluster/testing/sim'
+import { type FaultRates, violated } from '@cluster/testing/sim'
 import { proposalTimeoutMs } from './clients.ts'
 import type { Machine } from './machine.ts'
 import { peerUrlOf } from './network.ts'
@@ -15,8 +15,13 @@ export type Scenario = {
   readonly weight: number
   /** The possible numbers of founding members. Default: as the seed draws it. */
   readonly founders?: readonly number[]
+  /** Replace some of the rates that the seed draws. */
+  readonly faults?: Partial<FaultRates>
   readonly run: (operator: Operator) => Promise<void>
 }
+
+/** A member that misses a few entries needs a snapshot. */
+const shortLog = { snapshotEvery: 8, entriesKept: 0 }
 
 export const scenarios = {
   'membership-changes': { weight: 16, run: changeMembers },
@@ -31,6 +36,10 @@ export const scenarios = {
   'wrong-clock': { weight: 2, founders: [3, 3, 5], run: bootWithWrongClock },
   'unsafe-removal': { weight: 1, founders: [3, 5], run: removeHealthyMember },
   'stalled-stream': { weight: 2, founders: [3], run: stallStream },
+  'reused-address': { weight: 1, founders: [5], run: reuseAddress },
+  'conflicting-tail': { weight: 1, founders: [3, 5], faults: shortLog, run: leaveConflictingTail },
+  'restarted-transfer': { weight: 1, founders: [3], faults: shortLog, run: replaySnapshotRequest },
+  'stop-during-transfer': { weight: 1, founders: [3], faults: shortLog, run: stopDuringTransfer },
 } as const satisfies Record<string, Scenario>
 
 export type ScenarioName = keyof typeof scenarios
@@ -154,11 +163,13 @@ async function foundTwice(operator: Operator): Promise<void> {
     machine.allowedExits = ['kv-server/lost-log', 'replica/refounded']
     machine.start()
   }
-  // In some runs the others return before the second history has a command, and so an incarnation.
-  const delayMs = world.chance(0.5) ? 50 * world.random.next() : 3_000
-  await operator.waitFor(() => (second.raft.terms > 0 ? undefined : 'the empty members elect no leader'))
-  await operator.sleep(delayMs)
-  for (const machine of members) if (!emptied.includes(machine)) machine.start()
+  await operator.waitFor(() => (second.raft.committedIndex > 1 ? undefined : 'the empty members elect no leader'), {
+    pollMs: 1,
+  })
+  // In some runs they stop before their first command, and so have a log but no cluster incarnation.
+  if (world.chance(0.6)) for (const machine of emptied) machine.stop()
+  else await operator.sleep(3_000 * world.random.next() ** 4)
+  for (const machine of members) machine.start()
   await operator.sleep(4_000)
   for (const machine of emptied) machine.stop()
   for (const { machine, volume } of originals) remount(machine, volume)
@@ -198,7 +209,7 @@ async function rollBackDisk(operator: Operator): Promise<void> {
   const copiedIndex = cluster.history.raft.diskOf(machine.id)?.lastIndex ?? 0
   await operator.waitFor(
     () => ((machine.replica?.appliedIndex ?? 0) > copiedIndex ? undefined : `${machine.name} applies nothing`),
-    () => cluster.clients.burst(machine, 12),
+    { retry: () => cluster.clients.burst(machine, 12) },
   )
   // Its peers record the new index, and write that down within five seconds.
   await operator.sleep(6_500)
@@ -246,7 +257,7 @@ async function restoreBackup(operator: Operator): Promise<void> {
   const peerUrl = peerUrlOf(machine.name)
   await operator.waitFor(
     () => (machine.member?.view?.members[0]?.peerUrls[0] === peerUrl ? undefined : 'the peer URL is not updated'),
-    () => operator.request(operator.anyMember(), { method: 'PUT', path: `/${machine.id}`, peerUrl }),
+    { retry: () => operator.request(operator.anyMember(), { method: 'PUT', path: `/${machine.id}`, peerUrl }) },
   )
   await regrow(operator, machine)
   for (const other of members) if (other !== machine) other.stop()
@@ -370,5 +381,97 @@ async function stallStream(operator: Operator): Promise<void> {
     )
   }
   await operator.sleep(durationMs + 200)
+  await operator.withFaults(3_000)
+}
+
+/** A member is replaced at the same address while another one is down, which then still has the old member's ID. */
+async function reuseAddress(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 5)
+  await operator.settle()
+  const [absent, replaced] = members.filter((machine) => machine !== cluster.leader)
+  if (absent === undefined || replaced === undefined) return
+  absent.stop()
+  await operator.replace(replaced)
+  // The leader would bring its member list up to date before it has opened its streams.
+  world.mute(cluster.leader?.name ?? '', [absent.name], 500)
+  absent.start()
+  await operator.sleep(500)
+  await operator.withFaults(6_000)
+}
+
+/** An isolated leader appends more entries than its successor, whose snapshot then falls within that uncommitted tail. */
+async function leaveConflictingTail(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  await prepare(operator, 3)
+  await operator.settle()
+  const { leader } = cluster
+  if (leader === undefined) return
+  world.isolate([leader.name], cluster.names, 4_000)
+  cluster.clients.burst(leader, 100)
+  await operator.sleep(3_000)
+  cluster.clients.burst(cluster.leader ?? leader, 2 * shortLog.snapshotEvery)
+  await operator.sleep(1_500)
+  await operator.withFaults(6_000)
+}
+
+/** Keeps a follower down until it needs a snapshot, and returns it before it is started. */
+async function fallBehind(operator: Operator): Promise<Machine> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const follower = world.pick(members.filter((machine) => machine !== cluster.leader))
+  follower.stop()
+  const lastIndex = cluster.history.raft.diskOf(follower.id)?.lastIndex ?? 0
+  const firstIndex = (): number => cluster.leader?.member?.raft?.status.firstIndex ?? 0
+  await operator.waitFor(() => (firstIndex() > lastIndex + 1 ? undefined : 'the leader does not compact its log'), {
+    retry: () => cluster.clients.burst(cluster.leader ?? follower, 2 * shortLog.snapshotEvery),
+  })
+  return follower
+}
+
+/** A late copy of a follower's first request sets the leader back to part 0. The follower must not wait long for its part. */
+async function replaySnapshotRequest(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const follower = await fallBehind(operator)
+  let replay: (() => void) | undefined
+  cluster.network.tap = (message, deliver) => {
+    if (message.type === 'snapshot-request' && message.number === 0) replay = deliver
+    if (message.type !== 'snapshot-part' || message.number !== 1 || message.isLast) return
+    world.reach('a late request restarts a snapshot transfer')
+    cluster.network.tap = undefined
+    // The leader's part 0 would restart the follower too.
+    world.timeline.after(0, () => {
+      world.mute(cluster.leader?.name ?? '', [follower.name], 100)
+      replay?.()
+    })
+  }
+  follower.start()
+  await operator.waitFor(() => (follower.replica ? undefined : `${follower.name} gets no snapshot`), {
+    timeoutMs: 10_000,
+  })
+  cluster.network.tap = undefined
+  await operator.withFaults(6_000)
+}
+
+/** A member gets SIGTERM while it receives a snapshot, and cannot remove the unfinished file. It must still close. */
+async function stopDuringTransfer(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  // It is partitioned instead of stopped, because only a member that serves closes gracefully.
+  const follower = world.pick(members.filter((machine) => machine !== cluster.leader))
+  world.isolate([follower.name], cluster.names, 6_000)
+  cluster.network.tap = ({ type, ...message }) => {
+    if (type !== 'snapshot-request' || !('number' in message) || message.number !== 1) return
+    cluster.network.tap = undefined
+    follower.disk.failNext('unlink')
+    follower.restart()
+  }
+  for (let second = 0; second < 9; second += 1) {
+    cluster.clients.burst(cluster.leader ?? follower, shortLog.snapshotEvery)
+    await operator.sleep(1_000)
+  }
+  cluster.network.tap = undefined
   await operator.withFaults(3_000)
 }

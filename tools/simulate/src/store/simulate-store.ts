@@ -21,22 +21,26 @@ import { Operator } from './operator.ts'
 import { type Scenario, type ScenarioName, scenarios } from './scenarios.ts'
 
 export type StoreSimOptions = SimOptions & {
-  /** Default: as the seed draws it. */
+  /** Default: consecutive seeds take the scenarios in turn, so that a short series leaves none out. */
   readonly scenario?: ScenarioName | undefined
   /** Replace some of the rates that the seed draws. */
   readonly faults?: Partial<FaultRates> | undefined
 }
 
-const weighted = Object.entries<Scenario>(scenarios).flatMap((entry) =>
-  Array<typeof entry>(entry[1].weight).fill(entry),
-)
+/** Each scenario as often as its weight says, with its turns spread evenly. */
+const rotation = (Object.keys(scenarios) as ScenarioName[])
+  .flatMap((name) => {
+    const { weight } = scenarios[name]
+    return Array.from({ length: weight }, (_, turn) => ({ name, position: (turn + 0.5) / weight }))
+  })
+  .sort((one, other) => one.position - other.position)
+  .map(({ name }) => name)
 
 export async function simulateStore(seed: number, options: StoreSimOptions = {}): Promise<SimOutcome> {
-  const random = seededRandom(seed + 0x5eed)
-  const pick = <Item>(items: readonly Item[] = []): Item | undefined => items[Math.floor(random.next() * items.length)]
-  const [name, scenario] = pick(weighted.filter(([one]) => one === (options.scenario ?? one))) ?? []
-  const founders = pick(scenario?.founders)
-  const world = new SimulationEnvironment(seed, { ...(founders === undefined ? {} : { founders }), ...options.faults })
+  const name = options.scenario ?? rotation[seed % rotation.length] ?? 'membership-changes'
+  const { founders: sizes = [], faults, run }: Scenario = scenarios[name]
+  const founders = sizes[Math.floor(seededRandom(seed + 0x5eed).next() * sizes.length)]
+  const world = new SimulationEnvironment(seed, { ...(founders && { founders }), ...faults, ...options.faults })
   world.say(`scenario ${name}`)
   const cluster = new Cluster(world, options.isDetailed ?? false)
   const operator = new Operator(cluster)
@@ -44,7 +48,7 @@ export async function simulateStore(seed: number, options: StoreSimOptions = {})
   try {
     await drive(cluster, async () => {
       injectFaults(cluster)
-      await scenario?.run(operator)
+      await run(operator)
       await recover(operator)
     })
   } catch (error) {
@@ -144,10 +148,10 @@ async function recover(operator: Operator): Promise<void> {
   const write = (): void => {
     for (const machine of cluster.members) if (!written.has(machine)) clients.write(machine, () => written.add(machine))
   }
-  await operator.waitFor(findProblem, write)
+  await operator.waitFor(findProblem, { retry: write })
   // Requests that are still in flight may change the membership once more.
   await operator.sleep(1_600)
-  await operator.waitFor(findProblem, write)
+  await operator.waitFor(findProblem, { retry: write })
   for (const { name, replica } of cluster.members) {
     const lateMs = (replica?.nowMs() ?? 0) - (replica?.store.nextDeadlineMs ?? Number.POSITIVE_INFINITY)
     if (lateMs > 1_500) violated('keys expire in time', `one at ${name} is ${lateMs.toFixed(0)} ms late`)
