@@ -23,7 +23,7 @@ export function createPassphraseReader(file: string, env: Io['env'], ask?: (ques
         throw new PkiError('pki/wrong-passphrase', 'Passphrases do not match.', { hint: 'nothing was made; try again' })
       return typed
     },
-    /** Opens an existing key. `open` is first called with an empty passphrase, so an unencrypted key causes no prompt. */
+    /** Decrypts a key with `open`. An empty passphrase is tried first, so an unencrypted key causes no prompt. */
     open: async <Opened>(what: string, open: (passphrase: string) => Promise<Opened>): Promise<Opened> => {
       try {
         return await open('')

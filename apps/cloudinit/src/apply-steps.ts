@@ -19,7 +19,7 @@ export async function applySteps(
   { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
 ): Promise<ApplyResult> {
   let [changes, failures, isUnread] = [0, 0, false]
-  // Whether the machine changed before the first systemctl command. Only then are units restarted.
+  // Whether any step before the first unit command changed the machine. If none did, active units are not restarted.
   let hasChanged: boolean | undefined
   const attempt = async (what: string, find: () => Promise<PlannedHostChange | undefined>): Promise<void> => {
     try {

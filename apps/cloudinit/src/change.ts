@@ -111,7 +111,7 @@ export async function planHostChange(
   }
 }
 
-/** Wraps `run` for programs that must succeed: the result is their output, and any other exit code throws. */
+/** Wraps `run` for programs that must succeed: the wrapper returns stdout, and throws on a non-zero exit code. */
 const succeeding =
   (run: RunProgram) =>
   async (...[argv, input]: Parameters<RunProgram>): Promise<string> => {

@@ -129,7 +129,7 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
   return failures === 0 ? 0 : 1
 }
 
-/** Formats a finding as coreos-cloudinit does, with the remedy on a second line. */
+/** Formats a validation finding as coreos-cloudinit does, and adds the suggested fix on a second line. */
 const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): string =>
   `line ${line}: ${severity}: ${message}\n  ${remedy}`
 

@@ -1,4 +1,4 @@
-/** The flags of coreos-cloudinit, with one hyphen or two, and the sources that they mean. docs/rules/cloud-config.md §10. */
+/** Parses coreos-cloudinit's flags (`-x` or `--x`) into settings and data sources. docs/rules/cloud-config.md §10. */
 import {
   booleanFlag,
   builtInFlags,
@@ -52,7 +52,7 @@ const flags = {
 
 export const programSummary = 'Sets up this machine as a #cloud-config document says'
 
-/** The rows of the help and manual pages. Of several sources, the first available one is used. */
+/** Each visible flag with its description, for `--help` and the manual page. */
 export const flagHelpRows: readonly (readonly [flag: string, about: string])[] = Object.entries(flags)
   .filter(([, { hidden }]) => hidden !== true)
   .map(([key, { isSwitch, placeholder, help: about, defaultText }]) => [

@@ -1,4 +1,4 @@
-/** The port for running programs on the machine. Files are accessed directly. */
+/** The interface for running external programs on the machine, and its implementation with `spawn`. */
 import { spawn } from 'node:child_process'
 
 export type ProgramResult = { readonly code: number; readonly stdout: string; readonly stderr: string }

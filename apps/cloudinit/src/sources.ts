@@ -27,7 +27,7 @@ const utf8 = (bytes: Uint8Array | undefined): string => new TextDecoder().decode
 const lenient = <Schema extends v.GenericSchema>(schema: Schema) => v.fallback(v.optional(schema), undefined)
 const text = lenient(v.pipe(v.string(), v.nonEmpty()))
 
-/** SSH keys, by name or as a list: `record` reads a list by its indexes. */
+/** Schema of SSH keys, given as an object or an array. `v.record` accepts both: array indexes count as keys. */
 const sshKeys = v.pipe(
   v.fallback(v.record(v.string(), lenient(v.string())), {}),
   v.transform((byName) => Object.values(byName).filter((key) => key !== undefined)),

@@ -5,7 +5,7 @@ import type { HostAdapters } from './machine-ports.ts'
 
 export type FlanneldCommandContext = {
   readonly io: Io
-  /** The networks that the global flags and their variables select. */
+  /** The overlay networks that the global flags or `FLANNELD_*` variables select, each with its subnet file. */
   readonly networks: readonly NetworkSubnetFile[]
   readonly store: StoreConfig
   /** The global flags that were set, by their key in the daemon's flag table. */

@@ -1,4 +1,4 @@
-/** Validates flags and variables and builds the configuration. Bounds: docs/rules/flannel.md §9. Pure. */
+/** Validates flags and environment variables (ranges: docs/rules/flannel.md §9) and builds the configuration. Pure. */
 
 import { flagName } from '@cluster/cli'
 import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'

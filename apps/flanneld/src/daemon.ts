@@ -10,7 +10,7 @@ import type { FlanneldFlagValues } from './flags.ts'
 import { upstreamShutdownMessage } from './flannel-messages.ts'
 import { createGlog } from './glog.ts'
 
-/** Runs until a signal arrives, and sets the exit code. @throws FlanneldError `flanneld/usage` for an invalid setting */
+/** Runs until a signal arrives, and sets the exit code. @throws FlanneldError `flanneld/usage` for a bad setting */
 export async function runAsDaemon(settings: FlanneldFlagValues, warnings: readonly string[]): Promise<void> {
   const config = buildFlanneldConfig(settings)
   const log = await logOf(config)

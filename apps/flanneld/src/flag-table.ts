@@ -131,7 +131,7 @@ const clientServer =
   'client and server mode exists only in flannel 0.5; connect every machine to the store with --etcd-endpoints'
 const kubernetes = 'this flanneld keeps its leases in a store such as etcd, not in Kubernetes; see --etcd-endpoints'
 
-/** Flags of flannel that are refused by name, with the remedy. */
+/** The original flanneld's flags that this program rejects, each with a hint for the operator. */
 export const unsupportedFlags: ReadonlyMap<string, string> = new Map([
   ...['listen', 'remote', 'remote-keyfile', 'remote-certfile', 'remote-cafile'].map(
     (one) => [one, clientServer] as const,

@@ -19,8 +19,8 @@ export const createDiskSubnetFile = ({ subnetFile }: NetworkSubnetFile): SubnetF
 })
 
 /**
- * Records the etcd API in use next to the first subnet file, so that an etcd that no longer serves that API is not
- * mistaken for an empty store.
+ * The file, next to the first subnet file, that records which etcd API (v2 or v3) is in use. With it, an etcd that no
+ * longer serves that API is not mistaken for an empty store.
  */
 export function createEtcdApiVersionFile([first]: readonly NetworkSubnetFile[]): EtcdApiVersionFile | undefined {
   if (first === undefined) return undefined

@@ -1,2 +1,2 @@
-/** A bundle entry of its own, so that `--help` does not load the HTTP client. */
+/** A separate module that is imported lazily, so that `--help` does not load the HTTP client. */
 export { connectFleet } from '@cluster/fleet-api'

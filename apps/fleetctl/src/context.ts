@@ -60,5 +60,5 @@ export type Context = {
   readonly openFleet: (context: Context) => Promise<FleetClient & AsyncDisposable>
 }
 
-/** The context of a command that talks to the daemon. */
+/** The context of a command that talks to fleetd: the common dependencies, plus an open API client. */
 export type EtcdClientState = Context & { readonly fleet: FleetClient }

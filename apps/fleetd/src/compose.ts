@@ -95,7 +95,7 @@ export async function composeFleetd(
     log,
     meter: metrics.meter,
   })
-  // The CA in trust_dir issues no certificates to people, so they authenticate with a token or a password.
+  // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
   await serveApi(fleet.api, listeners, { ...config, clientAuth }, wiring)
   const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }

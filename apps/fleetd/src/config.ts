@@ -242,7 +242,7 @@ export const watchProbeIntervalMs = ({ agentTtl }: Pick<FleetdConfig, 'agentTtl'
   Math.round(Math.min(agentTtl, 5000) / 3) + 500
 
 /**
- * The brake policy, which limits how many units move after a mass loss of machines. The default share, shown as 0.333,
+ * The policy that limits how many units move after a mass loss of machines. The default `brake_share`, shown as 0.333,
  * means exactly one third.
  */
 export function rescheduleBrakePolicy(

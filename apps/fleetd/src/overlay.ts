@@ -13,7 +13,7 @@ import type { FleetdConfig } from './config.ts'
 
 export type OverlayOptions = {
   readonly kv: Kv
-  /** An agent may not write the network configuration, so it waits for one. */
+  /** A machine with an agent's certificate may not write flannel's network configuration, so it waits for one. */
   readonly isAgent?: boolean
   /** The current addresses of an external store. A network range that contains one of them is refused. */
   readonly storeAddresses: () => readonly string[]

@@ -65,8 +65,8 @@ export async function resolveMembership(
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = deriveMemberAndClusterId(founding)
   const running = hasRaftLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
-  // A peer answers even while it is still bootstrapping. If this member took it for a running cluster and waited to be
-  // added, each would wait for the other.
+  // A peer also answers while it is bootstrapping. If it reports the IDs that this member would bootstrap with, both
+  // are founding members: bootstrap too, because if this member joined instead, each would wait for the other.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
   return {
     member: { ...founding, name, publishesPeerUrls: true, joins: isFounder ? undefined : running },

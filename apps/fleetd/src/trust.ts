@@ -17,7 +17,7 @@ import {
   parseListener,
 } from './listeners.ts'
 
-/** Fills in the TLS file options that are not set with the files in `trust_dir`. */
+/** Uses the files in `trust_dir` as defaults for the TLS options (`api_*`, `etcd_*`) that are not set. */
 export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
   const { certFile, keyFile, caFile, crlFile } = resolveTrustDirectoryPaths(config.trustDir)
   const hasOwn = config.apiCertfile !== ''

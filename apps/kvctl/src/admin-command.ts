@@ -10,7 +10,7 @@ import { kvctlCommand } from './define-command.ts'
 import { asServerErrorResponse, kvctlError, printBareErrorMessage } from './failure.ts'
 import { totalTimeoutSignal, withEtcdV2Client } from './open-api.ts'
 
-/** A client, with the command's context. Each call of `deadline` starts `--total-timeout` anew. */
+/** A v2 client and the command's context. Each `deadline()` gives a signal that fires after `--total-timeout`. */
 type Session = V2Api & { readonly context: Context; readonly deadline: () => { readonly signal: AbortSignal } }
 
 export type AdminCommandDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
@@ -58,9 +58,7 @@ export async function runAdminRequest(
   return failure ?? exit
 }
 
-/**
- * Whether a lookup succeeds. Any error response counts as "does not exist": the request that follows will report it.
- */
+/** Whether a user or role lookup succeeds. Any server error counts as "no"; the caller's next request reports it. */
 export const resourceExists = (lookup: Promise<unknown>): Promise<boolean> =>
   lookup.then(
     () => true,

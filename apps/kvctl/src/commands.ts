@@ -60,7 +60,7 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   ],
 ]
 
-/** The names that etcdctl v3 and other programs have for a command. The usage error suggests ours. */
+/** Other tools' names for our commands, such as etcdctl v3's `put`. If a user types one, the error suggests ours. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   backup: ['snapshot', 'save'],
   'cluster-health': ['health', 'status', 'endpoint'],

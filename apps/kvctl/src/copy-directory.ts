@@ -26,7 +26,7 @@ const attemptsMax = 5
 const batchBytes = 1024 * 1024
 
 /**
- * Makes the copy, which appears under its name only when it is complete and flushed.
+ * Copies a data directory atomically: the target path appears only when the copy is complete and flushed.
  *
  * @throws KvctlError if the source is damaged or not a data directory, or if the target cannot be written
  */

@@ -7,8 +7,8 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { defaultEndpoints, type GlobalFlags } from './flags.ts'
 
 /**
- * The sources of endpoints by precedence; within a row, the flag wins. So ETCDCTL_ENDPOINTS wins over the flag
- * `--peers`.
+ * The flags and variables that name endpoints, highest precedence first. A flag wins over the variable in its row, but
+ * ETCDCTL_ENDPOINTS wins over the flag `--peers` in a later row.
  */
 const rows = [
   ['endpoints', 'ETCDCTL_ENDPOINTS'],

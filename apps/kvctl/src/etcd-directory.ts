@@ -105,7 +105,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
     const bytes = readFileSync(path)
     for (let at = 0; at + 8 <= bytes.length; ) {
       const length = bytes.readUIntLE(at, 6)
-      // The rest of the file is preallocated zeros.
+      // A record length of 0 marks the end of the WAL data: the rest of the file is preallocated zeros.
       if (length === 0) break
       const end = at + 8 + length
       const record = end > bytes.length ? undefined : readMessage(bytes.subarray(at + 8, end))

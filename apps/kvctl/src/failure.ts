@@ -1,6 +1,6 @@
 /**
- * Prints failures with etcdctl's messages and exit codes. `@cluster/kv-client` classifies them; this file only words
- * them.
+ * Prints errors with etcdctl's messages and exit codes. `@cluster/kv-client` has already classified them; this file
+ * only chooses the text.
  *
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
@@ -71,7 +71,7 @@ export function printBareErrorMessage(told: Told, error: unknown): number {
   return exitCode.badArgument
 }
 
-/** Prints a remedy, but only under the name `kvctl`: etcdctl has no such line. */
+/** Prints a hint on how to fix the error, but only under the name `kvctl`: etcdctl has no such line. */
 function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): void {
   if (program !== 'kvctl') return
   const remedy = match(failure)
@@ -88,7 +88,7 @@ function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): v
   if (remedy !== undefined) io.stderr.write(`${remedy}\n`)
 }
 
-/** An HTTPS connection that closes early usually has a certificate problem, and the error carries the remedy. */
+/** The hint of a TLS error or a reset HTTPS connection; both usually mean a certificate problem. */
 function tlsRemedy(attempt: V2EndpointFailure): string | undefined {
   if (attempt.kind !== 'unreachable' || !attempt.endpoint.startsWith('https:')) return undefined
   const { error } = attempt
@@ -99,7 +99,7 @@ function tlsRemedy(attempt: V2EndpointFailure): string | undefined {
 const rootRemedy = (message: string): string | undefined =>
   /no root user/i.test(message) ? 'add one: kvctl user add root' : undefined
 
-/** Remedies by etcd error code. */
+/** Hints for the user, by etcd error code. */
 const remedies: ReadonlyMap<number, string> = new Map([
   [102, 'it is a directory: list it with "kvctl ls", remove it with "kvctl rm --recursive"'],
   [108, 'remove it with everything in it: "kvctl rm --recursive"'],

@@ -6,7 +6,7 @@ import { decodeUtf8ByteString } from '@cluster/prelude'
 
 export type ImportedKey = {
   readonly key: string
-  /** Bytes if the value is not valid text. `undefined` marks a directory that is empty or has a TTL. */
+  /** The value as text or raw bytes. `undefined` marks a directory that is empty or has a TTL. */
   readonly value: string | Uint8Array | undefined
   /** Absent if the key never expires. */
   readonly expiresMs?: number | undefined
@@ -14,7 +14,7 @@ export type ImportedKey = {
 
 /** Yields a store's keys, including hidden ones, and the directories that writing those keys would not recreate. */
 export function* walkStoreKeys(store: Store, directory: StorePath = '/1'): Generator<ImportedKey> {
-  // Iterative, because clients controlled the depth of the tree.
+  // No recursion: the store's clients may have created a tree deep enough to overflow the stack.
   const open: StorePath[] = [directory]
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
     const names = store.childrenOf(path)

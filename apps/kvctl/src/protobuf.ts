@@ -9,7 +9,7 @@ export type ProtoMessage = ReadonlyMap<number, bigint | Uint8Array>
 
 const wireType = { varint: 0, lengthDelimited: 2 } as const
 
-/** Undefined if the bytes are not a protobuf message. The accessors below read that as a message without fields. */
+/** Parses a protobuf message; `undefined` if it is invalid, which the accessors below treat as an empty message. */
 export function readMessage(bytes: Uint8Array): ProtoMessage | undefined {
   const fields = new Map<number, bigint | Uint8Array>()
   const reader = protobuf.Reader.create(bytes)

@@ -36,7 +36,7 @@ export type KvdDependencies = {
   readonly onFatal: (error: Error) => void
 }
 
-/** Opens the store or a proxy, and its listeners. Errors as `decideMemberOrProxy` and `openServer`, and `http/tls-file`. */
+/** Opens the store or a proxy, and its listeners. Throws `http/tls-file`, and the errors of `@cluster/kv-server`. */
 export async function composeKvd(config: KvdConfig, surroundings: KvdDependencies): Promise<Server | StoreProxy> {
   const { log, metrics, clock, workerFile, processFacts, setDebug, signal, onFatal } = surroundings
   const clientFiles = await withCertificate(config, 'client', clock.nowMs())

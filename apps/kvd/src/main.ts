@@ -113,7 +113,7 @@ async function main(): Promise<void> {
 function endIfRemoved(error: unknown, log: KvdLog): void {
   if (!isClusterError(error, 'kv-server/removed')) throw error
   log.say('E', 'etcdserver: the member has been permanently removed from the cluster')
-  // etcd always tells a removed member to delete its data. kvd does so only if its own log has the removal.
+  // etcd always advises deleting the data. kvd's hint does so only if the member's own log confirms the removal.
   log.say('I', `etcdserver: ${error.hint}`)
 }
 
@@ -144,7 +144,7 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
     signal,
     onFatal: fail,
   })
-  // Like etcd, cut open requests after a short grace period: clients retry, or ask another member.
+  // Like etcd, abort in-flight requests after a short grace period: clients retry, or ask another member.
   onClose('the store', () => server.close(200))
   if ('replica' in server) announce(config, server, log)
   const who = 'replica' in server ? 'etcdmain' : 'etcdmain: proxy'
@@ -159,7 +159,7 @@ async function serve(config: KvdConfig, log: KvdLog, host: EndingHost, context: 
 /** Go's names for the signals. */
 const signalTexts: Readonly<Record<string, string>> = { SIGINT: 'interrupt', SIGHUP: 'hangup' }
 
-/** Refuses a data directory in etcd's format, which is where the flags of a replaced etcd would point. */
+/** Refuses a data directory in etcd's on-disk format, as when kvd replaces an etcd and keeps its flags. */
 function refuseForeign(dataDirectory: string): void {
   if (!existsSync(join(dataDirectory, 'member/wal'))) return
   throw new ClusterError('kvd/data-directory', `${dataDirectory} is the data directory of an etcd`, {
@@ -184,8 +184,8 @@ function announce(config: KvdConfig, { replica, restoredIndex }: Server, log: Kv
   const { memberId, clusterId, leaderId = memberId } = status
   log.say('I', `etcdserver: starting member ${memberId} in cluster ${clusterId}`)
   log.say('I', `raft.node: ${memberId} elected leader ${leaderId} at term ${term}`)
-  // etcd logs one cluster-version line when it replays the version from its log, and another when a snapshot has it.
-  // A kvd that joined has a snapshot from the start, whereas etcd has none before --snapshot-count entries.
+  // Imitate etcd, which logs the first line if it replays the cluster version from its log, and the second if it loads
+  // a snapshot. A kvd that joined has a snapshot early, so the index is compared with --snapshot-count.
   if (restoredIndex < config.snapshotCount) log.say('N', 'etcdserver: set the initial cluster version to 2.3')
   else log.say('I', 'etcdserver: set the cluster version to 2.3 from store')
   const urls = config.advertiseClientUrls.join(' ')

@@ -1,4 +1,4 @@
-/** kvd's own version, and the etcd version that it reports to clients. */
+/** kvd's own release version, shown by `--version`. */
 export const kvdVersion = '0.1.0'
 
 /** The etcd version whose v2 API kvd implements. Reported by `/version` and published by members. */

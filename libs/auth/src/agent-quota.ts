@@ -9,13 +9,13 @@ import type { AgentAuthContext, StoreRequest } from './store.ts'
 /** The quota per agent. A machine with a thousand units uses a tenth of it. */
 const quotaBytes = 64 * 2 ** 20
 /**
- * The overhead that is charged per key, in addition to its name and value. It also covers the key's directory, which
- * outlives the key.
+ * The bytes charged to the quota for each key, in addition to its name and value. They also pay for the key's parent
+ * directory, which stays in the store after the key is deleted.
  */
 const keyBytes = 1024
 /**
- * The bytes of a request above this size are charged to the quota on every request, because the Raft log
- * keeps thousands of requests, even those that change nothing.
+ * Every request is charged for its bytes above this size, even if it does not grow the store, because the Raft log
+ * retains thousands of recent requests.
  */
 const requestBytes = 32 * 1024
 /** How often usage is recounted, which releases the quota of deleted and expired keys. */
@@ -28,7 +28,7 @@ type Account = {
   countedMs: number
 }
 
-/** Charges a request that `authorizeAgentRequest` has allowed, or denies it if the quota is used up. `nowMs` is monotonic. */
+/** Charges an authorized request to the agent's quota, or denies it if the quota is used up. `nowMs` is monotonic. */
 type AgentQuota = (request: StoreRequest, facts: AgentAuthContext, nowMs: number) => Decision
 
 /**
@@ -47,7 +47,7 @@ export function createAgentStorageQuota(): AgentQuota {
     const { key, replaces = '' } = request
     const before = account.keys.get(key)?.bytes
     const bytes = request.kind === 'put' ? keyBytes + key.length + request.value.length : 0
-    // An agent's first write of a reply to a request for unit logs is not charged, because another client asked for it.
+    // Unit logs that an agent writes on request are free the first time, because another client asked for them.
     const isAnswer = before === undefined && replaces === '' && key.startsWith(`${fleet}-answers/`)
     const cost = isAnswer ? 0 : Math.max(0, bytes - (before ?? 0), bytes + replaces.length - requestBytes)
     if (cost > 0 && account.usedBytes + cost > quotaBytes)

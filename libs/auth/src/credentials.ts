@@ -1,6 +1,6 @@
 /** Parses the Authorization header as Go's net/http does (docs/rules/etcd-v2.md §4.2). */
 
-/** User and password are byte strings, as sent. */
+/** The parsed Authorization header. User and password are byte strings (one character per byte), as sent. */
 export type Credentials =
   /** The header is missing or empty: the client is a guest. */
   | { readonly kind: 'none' }

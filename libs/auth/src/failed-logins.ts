@@ -1,6 +1,6 @@
 /**
- * Rate limit against password guessing. The first ten failures are free. Each further one doubles the delay, from one
- * second to five minutes.
+ * Rate limit against password guessing. After ten failed logins, the next attempt must wait one second. Each further
+ * failure doubles the delay, up to five minutes.
  */
 import { backoffMs } from '@cluster/prelude'
 
@@ -14,8 +14,8 @@ export type FailedLoginTracker = {
 const freeFailures = 10
 const waitMsMax = 5 * 60_000
 /**
- * Failures are forgotten after this time. It is long enough that waiting for ten free attempts is no faster than
- * guessing at the maximum delay.
+ * The failure count of an address or user resets after this long without a failure. It is so long that an attacker
+ * gains nothing by waiting for ten new undelayed attempts.
  */
 const forgetAfterMs = 2 * 60 * 60_000
 

@@ -1,11 +1,11 @@
 /**
- * The store permissions of an agent, which is a machine that runs units and is not a store member. It may read what it
- * needs to run them, and write only its own keys. Everything that is not in the table is denied. docs/security.md shows
- * the same table.
+ * The store permissions of an agent, which is a machine that runs units and is not a store member. It may read the keys
+ * that it needs to run them, and write only its own keys. Every request that no `AgentStorePermission` allows is
+ * denied. docs/security.md lists the permissions.
  */
 import type { Decision } from './decide.ts'
 
-/** A request as the store will perform it. Keys are decoded and clean, without a trailing slash. */
+/** A parsed store request, as input for authorization. Keys are decoded and normalized, without a trailing slash. */
 export type StoreRequest =
   /** A read or a watch, possibly recursive. */
   | { readonly kind: 'read'; readonly key: string }

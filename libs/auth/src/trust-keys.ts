@@ -1,6 +1,6 @@
 /**
- * The store keys below `prefix` through which the cluster's CA and the machines communicate. `@cluster/trust` reads and
- * writes them, and agents' permissions refer to them. All machines watch `updates`; only the CA needs `reports`.
+ * The store keys shared by the cluster's CA and the machines; see `@cluster/trust`. The CA publishes CRLs, the trust
+ * bundle and certificates below `updates`, which all machines watch. Machines report to the CA below `reports`.
  */
 export const trustStoreKeyPaths = (prefix: string) => ({
   updates: `${prefix}/news`,

@@ -71,13 +71,13 @@ export type CommandGroup<Context> = Documentation & {
   readonly defaultSubcommand?: string | undefined
 }
 
-/** A line in a program's table of commands. */
+/** An entry in a program's list of commands: name and summary, and a function that loads the implementation. */
 export type CommandEntry<Context> = CommandSummary & {
   /** Imports the command's file, so that a run pays only for the start-up of its own command. */
   readonly load: () => Promise<Command<Context> | CommandGroup<Context>>
 }
 
-/** A flag dialect, and the rules for naming commands. */
+/** The syntax rules of a command line: how flags are parsed, and how commands may be named. */
 export type CommandLineDialect = FlagDialect & {
   /** A top-level command may be shortened to any unique prefix. */
   readonly abbreviations: boolean
@@ -85,7 +85,7 @@ export type CommandLineDialect = FlagDialect & {
   readonly helpCommands: readonly string[]
 }
 
-/** A program with commands. */
+/** The declaration of a command-line program: its name, global flags and commands. */
 export type CommandLine<Context, Globals extends Flags = Flags> = {
   readonly program: string
   readonly version: string
@@ -95,7 +95,7 @@ export type CommandLine<Context, Globals extends Flags = Flags> = {
   readonly examples: readonly Example[]
   /** Global flags, allowed before and after the command. */
   readonly flags: Globals
-  /** If set, each global flag is also an environment variable with this prefix. The flag wins; empty is unset. */
+  /** If set, each global flag is also an environment variable with this prefix. Empty ones are ignored. */
   readonly environmentPrefix?: string | undefined
   /** The rules for parsing flags and command names. Default: `gnuSyntax`, with abbreviated command names allowed. */
   readonly dialect?: CommandLineDialect | undefined

@@ -45,7 +45,7 @@ export function defineFlag<T>(
 export const stringFlag = (options: FlagOptions<string>): Flag<string> =>
   defineFlag({ default: '', ...options }, { placeholder: 'VALUE', parse: ok, render: String })
 
-/** A switch. An explicit value (`--strict=false`) is parsed like Go's strconv.ParseBool. */
+/** A boolean flag. An explicit value (`--strict=false`) is parsed like Go's strconv.ParseBool. */
 export const booleanFlag = (options: FlagOptions<boolean>): Flag<boolean> =>
   defineFlag(
     { default: false, ...options },

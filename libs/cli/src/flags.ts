@@ -8,7 +8,7 @@ export type Flag<T = unknown> = {
   readonly default: T
   /** The default as a user would type it. */
   readonly defaultText: string
-  /** Stands for the value in help: `--lines N`. */
+  /** The name of the value on the help page: `N` in `--lines N`. */
   readonly placeholder: string
   /** Converts the text of a flag, a variable or a configuration line. The error says what was expected. */
   readonly parse: (text: string) => Result<T, string>
@@ -24,7 +24,7 @@ export type Flag<T = unknown> = {
   readonly hidden?: boolean | undefined
   /** All valid values, used to suggest a correction. */
   readonly choices?: readonly string[] | undefined
-  /** Warnings about a text that is valid but probably not intended. */
+  /** Returns warnings about a flag value that is valid but probably not intended. */
   readonly warnings: (text: string) => readonly string[]
 }
 

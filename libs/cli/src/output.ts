@@ -1,4 +1,4 @@
-/** Prints a command's result in the format that `--output` selects. JSON keys are API; tables are for people. */
+/** Prints a command's result in the format that `--output` selects. JSON keys are stable, for use by scripts. */
 
 import { choiceFlag } from './flag-types.ts'
 import type { Flag } from './flags.ts'

@@ -13,7 +13,7 @@ import {
 import { type FlagSyntax, scanArguments } from './scan.ts'
 import type { UsageError } from './usage.ts'
 
-/** A flag syntax, and the rules that a parser applies on top of it. */
+/** How a program parses flags: the tokenizer's rules, and whether short and long spellings may be mixed. */
 export type FlagDialect = FlagSyntax & {
   /** Using both spellings of one flag (`-o x --output x`) is an error, as in etcdctl. */
   readonly rejectsMixedAliases?: boolean

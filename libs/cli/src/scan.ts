@@ -1,7 +1,7 @@
-/** The only tokenizer of command lines: it splits arguments into flags and operands, by the rules of a dialect. Pure. */
+/** Splits command-line arguments into flags and operands, in Go or GNU syntax. Every parser uses this tokenizer. */
 import type { Flag } from './flags.ts'
 
-/** The points in which the flag syntaxes of our programs differ. In all of them, one dash is as good as two. */
+/** The differences between the flag syntaxes of our programs. All of them accept both `-flag` and `--flag`. */
 export type FlagSyntax = {
   /** Flags may follow operands. If false, the first operand ends the flags, as in Go's flag package. */
   readonly interspersed: boolean

@@ -1,6 +1,6 @@
 /**
  * Columns as Go's text/tabwriter lays them out with minimum width 0, tab width 8, padding 1 and TAB as the pad
- * character (docs/rules/fleet.md §10.3): scripts cut fleet's tables at TABs and count on their number.
+ * character (docs/rules/fleet.md §10.3): scripts split fleet's tables at TABs and depend on their number.
  */
 
 import { escapeControlCharacters } from '@cluster/prelude'
@@ -13,7 +13,7 @@ const padding = 1
  *
  * A column is as wide as its longest cell plus one, rounded up to 8, and is filled with TABs. The last cell of a row is
  * not filled and does not count for its column. Rows may differ in length: a column is made of consecutive rows that
- * have it. Width is counted in code points. Control characters are shown as their numbers: no cell makes a row or a column.
+ * have it. Width is counted in code points. Control characters are escaped, so a cell cannot start a row or column.
  */
 export function renderTable(cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(escapeTableCell))

@@ -13,7 +13,7 @@ export type UsageError = {
 const suggestionsMax = 3
 
 /**
- * Prints a usage error and returns exit code 2. Nothing goes to stdout, where `$(…)` would take it for an answer.
+ * Prints a usage error and returns exit code 2. Nothing goes to stdout, where a script would read it as a result.
  *
  * @param helpCommand the command line that prints the correct usage
  */

@@ -14,7 +14,7 @@ export type WatchedPipe = {
   readonly fd?: number | undefined
   /** This process's ID. */
   readonly pid?: number | undefined
-  /** Aborted when the reader has gone. */
+  /** Aborted when the read end of the pipe is closed. */
   readonly gone: AbortController
 }
 

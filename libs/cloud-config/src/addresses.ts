@@ -1,11 +1,11 @@
 /** Substitutes `$private_ipv4`, `$public_ipv4` and their IPv6 forms in user-data. docs/rules/cloud-config.md §4. */
 
-/** The names of the addresses, in the order of their variables in /etc/environment. */
+/** The address placeholders of user-data, without the `$`, in the order of their variables in /etc/environment. */
 export const addressPlaceholders = ['private_ipv4', 'private_ipv6', 'public_ipv4', 'public_ipv6'] as const
 
 export type AddressPlaceholder = (typeof addressPlaceholders)[number]
 
-/** The addresses of the machine, by the names that documents use. */
+/** The machine's IP addresses, keyed by placeholder name, such as `private_ipv4`. */
 export type Addresses = { readonly [name in AddressPlaceholder]?: string | undefined }
 
 /** The variable of /etc/environment that holds an address. */

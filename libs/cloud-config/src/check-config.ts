@@ -34,7 +34,7 @@ function checkFiles(
       const remedy = 'add “path: /…”, indented like the other keys of the file'
       report.error('missing-name', lineOf(file), 'this file has no path', remedy)
     }
-    // YAML tools rewrite the modes 0644 as 420 and 0777 as 511, which cloud-init then reads as octal (trap 18).
+    // YAML tools rewrite 0644 as 420 and 0777 as 511, which are then read as octal. docs/rules/cloud-config.md trap 18.
     if (file.permissions !== '420' && file.permissions !== '511') continue
     const octal = `0${Number(file.permissions).toString(8)}`
     const message = `mode ${file.permissions} looks like ${octal} in decimal`
@@ -56,7 +56,7 @@ function checkUsers({ users = [] }: CloudConfig, { lineOf }: SourcePositions, re
   }
 }
 
-/** Units of systemd-networkd and udev, which systemd itself does not know. */
+/** Whether this is a `.network`, `.netdev` or `.link` file. systemd-networkd and udev read those, not PID 1. */
 export const isNetworkUnit = (name: string): boolean => /\.(network|netdev|link)$/.test(name)
 
 function checkUnit(unit: UnitEntry, places: SourcePositions, report: FindingReporter): void {

@@ -39,7 +39,7 @@ export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string
     .map(({ unit, variables }) => ({ unit, text: `[Service]\n${variables.map(environmentLine).join('')}` }))
 }
 
-/** Quotes, backslashes and line ends reach the service unchanged; `%m` and its like are expanded on purpose (trap 13). */
+/** Escapes quotes, backslashes and newlines, but not `%`: systemd must still expand specifiers such as `%m`. */
 const environmentLine = (variable: string): string =>
   `Environment="${variable.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"\n`
 
@@ -56,7 +56,7 @@ export const renderOemRelease = (oem: NonNullable<Coreos['oem']>): string =>
     '',
   ].join('\n')
 
-/** The text of update.conf with the values of the document in it. */
+/** Merges the settings of `coreos.update` into the existing text of /etc/coreos/update.conf. */
 export function renderUpdateConf(update: NonNullable<Coreos['update']>, before: string): string {
   const left = new Map(
     Object.entries({ GROUP: update.group, REBOOT_STRATEGY: update.reboot_strategy, SERVER: update.server }).filter(

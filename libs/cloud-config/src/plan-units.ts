@@ -42,7 +42,7 @@ function unitFiles(unit: NamedUnit, masked: ReadonlySet<string>): readonly Provi
     if (file !== undefined && content !== undefined)
       steps.push({ kind: 'write-file', path: cleanGoPath(`${path}.d/${file}`), text: content, mode: 0o644 })
   if (unit.mask === true) steps.push({ kind: 'mask-unit', unit: name, path })
-  // Do not unmask a unit that the same document masks (trap 16).
+  // Do not unmask a unit that another entry of the document masks (docs/rules/cloud-config.md trap 16).
   else if (isRuntime && !masked.has(name)) steps.push({ kind: 'unmask-unit', unit: name, path })
   if (unit.enable === true && !isNetworkUnit(name)) steps.push({ kind: 'enable-unit', unit: name, isRuntime })
   return steps

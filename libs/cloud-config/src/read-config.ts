@@ -27,7 +27,7 @@ export type ParsedConfig = { readonly config: CloudConfig; readonly places: Sour
 /** Limits the expansion of YAML aliases, which can grow exponentially. */
 const valuesMax = 200_000
 
-/** Reads a document, and reports each key or value that is ignored or does not mean what it appears to. */
+/** Converts a YAML tree to a `CloudConfig`. Reports unknown, duplicate and deprecated keys, and wrong types. */
 export function readConfig(root: YamlMap, report: FindingReporter): ParsedConfig {
   const reader = new Reader(report)
   const config: Section = {}
@@ -164,7 +164,7 @@ const expectations = {
   sections: ['[]struct', 'write a list, each item behind “- ”'],
 } as const satisfies { readonly [takes in FieldSchema['takes']]: readonly [string, string] }
 
-/** Suggests the same value in the expected shape: a string for a list, or a list for a string. */
+/** A hint that shows the given value in the expected type: a string rewritten as a list, or the reverse. */
 function spelling({ takes }: FieldSchema, node: YamlNode): string | undefined {
   if (takes === 'texts' && node.kind === 'scalar' && node.text !== '' && node.text.length < 60)
     return `write a list: [${node.text.split(/\s*,\s*/).join(', ')}]`

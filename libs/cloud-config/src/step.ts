@@ -25,7 +25,7 @@ export type ProvisioningStep =
 export type WriteFileStep = {
   readonly kind: 'write-file'
   readonly path: string
-  /** U+DC80…U+DCFF stand for bytes that are not UTF-8: `encodeText` of @cluster/unit-file makes bytes of it. */
+  /** The file's content. U+DC80…U+DCFF stand for non-UTF-8 bytes; write it with `encodeText` of @cluster/unit-file. */
   readonly text: string
   readonly mode: number
   /** `USER` or `USER:GROUP`; absent: root. */

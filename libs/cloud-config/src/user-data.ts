@@ -6,7 +6,7 @@ export type UserDataKind = 'empty' | 'cloud-config' | 'script' | 'ignition' | 'u
 export function recognizeUserData(text: string): UserDataKind {
   if (text === '') return 'empty'
   if (text.startsWith('#!')) return 'script'
-  // coreos-cloudinit ignores user-data with white space before the header; here it is only a warning (trap 3).
+  // White space before the header is accepted, with a warning. coreos-cloudinit would ignore the whole user-data.
   if (/^\s*#cloud-config[^\S\n]*(\n|$)/.test(text)) return 'cloud-config'
   return v.safeParse(ignitionConfig, text).success ? 'ignition' : 'unrecognized'
 }

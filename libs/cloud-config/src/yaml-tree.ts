@@ -54,7 +54,7 @@ export type YamlError = {
   readonly remedy: string
 }
 
-/** Every scalar stays a text, and `<<` and duplicate keys are left to this module. */
+/** The YAML library leaves every scalar a string. This module handles types, `<<` merges and duplicate keys itself. */
 const composerOptions = {
   version: '1.1',
   schema: 'failsafe',
@@ -125,7 +125,7 @@ function tooDeep(tokens: readonly CST.Token[]): number | undefined {
   return undefined
 }
 
-/** Makes one tree of a document. Aliases share the node that they name. */
+/** Converts the YAML library's document to `YamlNode`s. An alias shares the node of its anchor; it is not copied. */
 function buildTree(
   document: Document.Parsed,
   source: string,

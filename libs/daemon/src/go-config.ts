@@ -1,7 +1,7 @@
 /**
  * Reads options as etcd and flannel do: flags and variables, no file. An empty variable counts as unset, and the first
- * error stops the parsing. Errors and notices are returned as data, so that each program can use its original's
- * wording.
+ * error stops the parsing. Errors and notices are returned as data, so that each program can word them like the Go
+ * program that it replaces.
  */
 
 import {
@@ -26,9 +26,9 @@ export type GoConfigDeclaration<Options extends Flags> = {
   readonly options: Options
   /** The prefix of the flags' environment variables, such as `ETCD_`. */
   readonly environmentPrefix: string
-  /** Flags of other releases that are accepted and ignored, by name. */
+  /** Flags of other etcd or flannel releases that are accepted and ignored, by name. */
   readonly ignored: ReadonlyMap<string, Flag>
-  /** Identifies flags of other releases that must be rejected, because ignoring them would change the behaviour. */
+  /** Whether an unsupported etcd or flannel flag must be rejected, because ignoring it would change behaviour. */
   readonly isRefused: (flag: string) => boolean
 }
 
@@ -70,7 +70,7 @@ export type GoConfigResult<Options extends Flags> =
     }
 
 /**
- * Reads the flags, then the variables of the flags that were not given.
+ * Reads the command-line flags, then the environment variables of the flags that were not given.
  *
  * @param preset flags that the caller has parsed already, by their key in `options`
  */

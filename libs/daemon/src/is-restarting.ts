@@ -1,4 +1,4 @@
-/** A restart and a stop send the same signal. Only systemd's list of jobs tells them apart. */
+/** systemd sends the same signal for a restart and for a stop, so this file asks `systemctl list-jobs` which it is. */
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'

@@ -11,7 +11,7 @@ export const renderLogFields = (fields: LogFields): string =>
 
 function renderValue(value: unknown): string {
   if (typeof value === 'string' && /^[^\s"=\\\p{Cc}\p{Bidi_Control}]+$/u.test(value)) return value
-  // JSON leaves some control characters as they are
+  // JSON.stringify does not escape every control character (DEL, C1, bidi), so escape the rest.
   return escapeControlCharacters(
     JSON.stringify(typeof value === 'number' ? roundForLog(value) : value) ?? String(value),
   )

@@ -14,8 +14,8 @@ const secondsBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
 const bytesBuckets = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304, 16_777_216]
 
 /**
- * Creates an empty meter. Asking twice for one name returns the same metric. Asking for another type or other labels under
- * a known name is a bug (InvariantError), and so is a name that breaks the rule: only counters end in `_total`.
+ * Creates an empty metrics registry. Declaring a name twice returns the same metric; with another type or other labels
+ * it throws InvariantError. So does a counter whose name lacks `_total`, or another metric whose name has it.
  */
 export async function createMetrics(): Promise<Metrics> {
   const client = await import('prom-client')

@@ -7,7 +7,7 @@ const depthMax = 5
 const itemsMax = 100
 const textLengthMax = 8192
 
-/** Names of fields whose values are hidden, whatever they are. */
+/** Log fields with such a name are redacted, unless their value is a number. */
 const sensitiveName = /(?:password|passphrase|passwd|secret|token|authorization|cookie|private_?key|credential)/i
 
 /**

@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 
 const hidden = '[secret]'
 
-/** A text that no log, message or dump shows: it prints as `[secret]`. Only `reveal()` gives it. */
+/** Wraps a password or token so that it prints as `[secret]` in logs, JSON and `inspect`. `reveal()` returns it. */
 export class Secret {
   readonly #text: string
 

@@ -1,5 +1,5 @@
 /**
- * Facts about this machine, for command lines that do not need the rest of a daemon.
+ * Queries about this machine, as a separate entry point so that CLI tools need not load the rest of this package.
  * @packageDocumentation
  */
 

@@ -31,8 +31,8 @@ const errorFields = (error: unknown) => ({
 })
 
 /**
- * The most log lines of each kind in ten minutes for events that writes to the store cause. It is enough for a manual
- * setup, and keeps a hostile etcd client from flooding the log.
+ * Rate limit for log lines that any etcd client can trigger by writing keys: at most this many of each kind in ten
+ * minutes. That is enough for a manual setup, and keeps a hostile client from flooding the log.
  */
 const changesLoggedMax = 20
 
@@ -71,7 +71,7 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
       limited('info', 'lease renewed', fields)
     },
     leaseRenews(fields: SubnetFields) {
-      // The original flanneld logs this at info level.
+      // Logged at info level only with the original flanneld's wording, because that program logs it at info.
       const message = messages.leaseRenews?.(fields)
       limited(message === undefined ? 'debug' : 'info', message ?? 'lease will be renewed', fields, 'next renewal')
     },

@@ -31,7 +31,7 @@ export type Flannel = {
    * @throws FlannelError if the overlay cannot work on this machine; nothing is left half-configured
    */
   readonly run: (signal: AbortSignal) => Promise<FlannelExitReason>
-  /** Resolves once `status().ready` is true for the first time; with `false` when the signal fires or `run` ends before. */
+  /** Resolves with `true` once the overlay has become ready, or `false` if the signal fires or `run` ends first. */
   readonly ready: (signal: AbortSignal) => Promise<boolean>
   readonly status: () => FlannelStatus
   /**
@@ -69,7 +69,7 @@ export function createFlannel(given: FlannelOptions): Flannel {
     phase = next
   }
 
-  /** Joins the network, acquires a lease and runs the service. With `onLeaseTaken: 'reallocate'`, it acquires another. */
+  /** Joins the network, acquires a lease and runs the service. In `reallocate` mode, a lost lease is replaced. */
   async function serve(signal: AbortSignal): Promise<FlannelExitReason> {
     joined = await joinNetwork({ ...options, settings, keyspace, view, events }, setPhase, signal)
     if (joined === undefined) return 'stopped'

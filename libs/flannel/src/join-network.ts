@@ -31,7 +31,7 @@ export type JoinResult = {
   readonly configText: string | undefined
 }
 
-/** The maximum age of the observed kernel state. After a longer wait for the configuration it is observed again. */
+/** The kernel state read at the start is read again if the wait for the configuration took longer than this. */
 const freshMs = 1000
 
 /**
@@ -64,7 +64,7 @@ export async function joinNetwork(
     },
   )
   void removeRoutesBlockingEtcd(context, signal)
-  // A missing external interface also ends the wait for the configuration.
+  // If the search for the external interface times out, fail at once instead of waiting on for the configuration.
   const waitingForConfig = awaitNetworkConfig(context, signal)
   const config = await Promise.race([waitingForConfig, lookingForExternal.then(() => waitingForConfig)])
   forgetFirst()

@@ -20,7 +20,7 @@ import { createSubnetFileWriter } from './write-subnet-file.ts'
 
 export type LeaseService = Awaited<ReturnType<typeof createLeaseService>>
 
-/** Wires the parts of the service for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts them. */
+/** Creates the loops for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts the loops. */
 export async function createLeaseService(
   membership: JoinedOverlay,
   lease: HeldLease,

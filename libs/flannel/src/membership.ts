@@ -19,7 +19,7 @@ export type OverlayDeps = Omit<FlannelDependencies, 'config'> & {
   readonly events: FlannelEvents
 }
 
-/** What a machine knows once it has joined a network. It does not change while the service runs. */
+/** `OverlayDeps` plus the results of joining a network, such as its configuration. Constant while the service runs. */
 export type JoinedOverlay = OverlayDeps & {
   readonly config: NetworkConfig
   readonly backend: Backend

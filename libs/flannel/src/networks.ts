@@ -5,7 +5,7 @@ import type { Flannel, FlannelExitReason } from './flannel.ts'
  * Runs several services until the signal fires. When one ends or fails, the others are stopped.
  *
  * @returns `lease-lost` if one of them lost its lease
- * @throws what the first that failed threw
+ * @throws the error of the first service in the list that failed
  */
 export async function runNetworks(networks: readonly Flannel[], signal: AbortSignal): Promise<FlannelExitReason> {
   const stop = new AbortController()

@@ -10,11 +10,11 @@ import { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 
 /** Operator settings. Brackets give the original flanneld's flag and default. */
 export type FlannelConfig = {
-  /** Hide overlay addresses behind the machine's when packets leave the overlay [`--ip-masq`, false]. */
+  /** Masquerade (source NAT) packets that leave the overlay [`--ip-masq`, false]. */
   readonly masquerade?: boolean
-  /** Let packets of the overlay pass the machine's FORWARD rules [`--iptables-forward-rules`, true]. */
+  /** Add FORWARD rules that accept the overlay's packets [`--iptables-forward-rules`, true]. */
   readonly forward?: boolean
-  /** How long before its end the lease is renewed, 1 to 1439 [`--subnet-lease-renew-margin`, 60]. */
+  /** How long before it expires the lease is renewed, 1 to 1439 [`--subnet-lease-renew-margin`, 60]. */
   readonly renewMarginMinutes?: number
   /** How often to observe the kernel in full, even without a change notification. Default 10 s. */
   readonly lookIntervalMs?: number
@@ -50,7 +50,7 @@ export type FlannelOptions = {
    * observation of the kernel; omit it for an embedded store.
    */
   readonly storeAddresses?: () => readonly string[]
-  /** The API of etcd that the store has, so that hints show the right command. Default: v2. */
+  /** The etcd API version in use, so that hints in the log show the right `etcdctl` command. Default: v2. */
   readonly storeApi?: () => 'v2' | 'v3'
   readonly messages?: LogMessageOverrides | undefined
   readonly config?: FlannelConfig

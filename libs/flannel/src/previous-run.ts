@@ -12,7 +12,7 @@ export type PreviousSubnetEnv = { readonly subnet?: Subnet | undefined; readonly
 /**
  * The subnet and the network of the last run; neither when there is no file.
  *
- * @throws FlannelError `flannel/subnet-file`; what the file's port throws
+ * @throws FlannelError `flannel/subnet-file`; any error of `file.read`
  */
 export async function readPreviousSubnetEnv(file: SubnetFile, signal: AbortSignal): Promise<PreviousSubnetEnv> {
   const text = await file.read(signal)
@@ -37,7 +37,7 @@ type Start = Pick<OverlayDeps, 'kernel' | 'keyspace'> & {
 
 /**
  * Whether the original flanneld ran here last, so that its routes must be adopted. True only if a subnet file exists
- * and none of our routes, devices or filter rules do, because its routes look like an administrator's.
+ * but none of our routes, devices or filter rules do. The test is strict, because its routes look like manual ones.
  */
 export async function shouldAdoptRoutes(start: Start, state: NetworkState, signal: AbortSignal): Promise<boolean> {
   const { kernel, keyspace, previous, network } = start

@@ -1,8 +1,8 @@
-/** Where the subnet file of this machine is kept. `@cluster/subnet` writes and reads its text. */
+/** Access to this machine's subnet file (`subnet.env`). `@cluster/subnet` renders and parses its text. */
 export type SubnetFile = {
   /** The whole text; `undefined` when there is no such file. Throws when it cannot be read. */
   readonly read: (signal?: AbortSignal) => Promise<string | undefined>
-  /** Replaces the file in one step, making its directory. Throws when it cannot. */
+  /** Replaces the file atomically, and creates its directory if needed. Throws on failure. */
   readonly write: (text: string, signal?: AbortSignal) => Promise<void>
   /** Removes the file, if it exists. Only `cleanup` calls this. */
   readonly remove: () => Promise<void>

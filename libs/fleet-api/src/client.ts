@@ -65,9 +65,9 @@ type CustomMethods = {
   /** Issues a new token for a user and revokes the previous one. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
   /**
-   * Follows the cluster: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a
-   * cut and ends when the signal fires. It throws if the first connection fails (`fleet-api/unsupported` on an original
-   * fleetd), or if a later one is refused.
+   * Streams events: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a lost
+   * connection, and ends when the signal fires. It throws if the first connection fails (`fleet-api/unsupported` on an
+   * original fleetd), or if a later one is refused.
    */
   readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
@@ -81,7 +81,7 @@ export type FleetClient = Omit<RouteMethods, keyof CustomMethods> &
 
 export type FleetClientOptions = {
   /**
-   * Called with each `Warning` header of a list response, such as that rescheduling is paused. Repeats with every list.
+   * Called with the text of each `Warning` header of every list response, for example while rescheduling is paused.
    */
   readonly onWarning?: ((text: string) => void) | undefined
   /** The clock for the pause before `watch` reconnects. Default: real time. */
@@ -108,7 +108,7 @@ export function createFleetClient(
       await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
     },
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
-    // Uses the list's filter: on `state/N`, the original closes the connection if there is no state (docs/rules/fleet.md trap 14).
+    // Avoids `GET state/NAME`: the original fleetd drops the connection if there is none (docs/rules/fleet.md trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
     cordon: ({ machineId, drain }, signal) => methods.cordon(machineId, { drain }, signal),
     async setRoles(user, roles, signal) {

@@ -1,6 +1,6 @@
 /**
  * Page tokens of list answers: limit and page as two little-endian 16-bit numbers in base64url.
- * Source: docs/rules/fleet.md §8 "Pages"; texts of refusals are the recorded ones.
+ * Source: docs/rules/fleet.md §8 "Pages"; error messages are those recorded from the original fleetd.
  */
 import { err, ok, type Result } from '@cluster/prelude'
 

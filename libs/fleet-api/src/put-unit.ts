@@ -40,7 +40,7 @@ export async function putUnit(
 }
 
 /**
- * The original API has no error codes, and answers this PUT with 409 for two reasons, so the message tells them apart.
+ * The 409 message for a PUT without content to an unknown unit. The API has no error codes, so the text is matched.
  */
 const noContent = 'unit does not exist and options field empty'
 

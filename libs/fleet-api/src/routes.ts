@@ -1,7 +1,7 @@
 /**
  * Every route of the API, declared once. The server's router and access check, the client's methods and the OpenAPI
  * document are derived from this table. A route's key is the name of its client method and of its handler in
- * `@cluster/fleet`. The message of a 405 lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
+ * `@cluster/fleet`. A 405 reply lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
 import * as v from 'valibot'
 import { route } from './route.ts'
@@ -25,7 +25,7 @@ const originalRoutes = {
     isPaged: true,
     isOriginal: true,
   }),
-  /** Changes dynamic metadata, in order. All changes are validated before the first is made. */
+  /** Changes the metadata that overrides machines' configured metadata. All changes are validated before the first. */
   changeMetadata: route('PATCH', '/fleet/v1/machines', 'manage', {
     summary: 'Change the metadata of machines',
     body: v.array(schema.metadataChange),

@@ -162,7 +162,7 @@ export const oneTimeUnitCommandSchema = object(
 )
 
 /**
- * Extension: a one-time command, unlike a target state, which the agent maintains. An order starts a unit that has
+ * Extension: a command that the agent runs once, unlike a target state, which it maintains. It starts a unit that has
  * exited, restarts one that runs, or stops one that a socket or timer started.
  */
 export type OneTimeUnitCommand = DecodedValue<typeof oneTimeUnitCommandSchema>
@@ -206,12 +206,12 @@ export const machine = object({
 /** A machine that is up. `primaryIp` is `''` if the machine published none. */
 export type FleetMachine = DecodedValue<typeof machine>
 
-/** A change of one key of dynamic metadata. `remove` also hides a value from the machine's own configuration. */
+/** A change of one metadata key through the API. `remove` also masks a value that the machine's fleet.conf sets. */
 export type MetadataChange =
   | { readonly kind: 'set'; readonly machineId: string; readonly key: string; readonly value: string }
   | { readonly kind: 'remove'; readonly machineId: string; readonly key: string }
 
-/** Looks like JSON Patch, but `value` is an object (docs/rules/fleet.md trap 17). */
+/** One operation of `PATCH machines`: like JSON Patch, but `value` is an object (docs/rules/fleet.md trap 17). */
 export const metadataChange = withWireConversion(
   object({
     op: v.picklist(['add', 'remove', 'replace']),
@@ -367,7 +367,7 @@ const machineVerdict = object({
   verdict: v.fallback(v.optional(verdict), undefined),
 })
 
-/** Whether one machine can run a unit, and by which rule. `verdict` is absent if this client lacks the rule. */
+/** Whether one machine can run a unit, and by which rule. `verdict` is absent for a rule unknown to this client. */
 export type MachinePlacementVerdict = DecodedValue<typeof machineVerdict>
 
 export const placementExplanationSchema = object({
@@ -412,7 +412,7 @@ export const whatIfQuestion = v.union(
   'expect an object with a list under one of "drain", "lose" and "remove"',
 )
 
-/** Extension: a change to try out: drain or lose machines (by full ID), or remove units (by name). */
+/** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), or remove units (by name). */
 export type WhatIfQuestion = DecodedValue<typeof whatIfQuestion>
 
 export const whatIfResult = object({

@@ -35,7 +35,7 @@ type Encodable = Schema & {
   readonly item?: Schema
 }
 
-/** A JSON object whose fields may be {@link withWireName}. `message` is the error for a missing field or another type. */
+/** An object schema; {@link withWireName} renames fields. `message` is the error for a missing field or wrong type. */
 export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
   const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
     key,

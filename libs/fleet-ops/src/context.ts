@@ -14,7 +14,7 @@ export type OpsContext = {
 export const isAborted = (error: unknown): boolean =>
   isClusterError(error, 'fleet-api/aborted') || (error instanceof Error && error.name === 'AbortError')
 
-/** The list, or an empty one if the request fails. Only for lists that improve a message; never decide on the result. */
+/** Awaits a list, or returns `[]` if the request fails. Use it only to enrich messages, never to make a decision. */
 export const emptyOnError = <Item>(request: Promise<readonly Item[]>): Promise<readonly Item[]> =>
   request.catch((error: unknown) => {
     if (isAborted(error)) throw error

@@ -24,7 +24,7 @@ export type SubmitEvent =
   | UnitEvent<'sent', { action: 'created' | 'replaced'; targetState: TargetState }>
   /** The unit file in the cluster was left unchanged. `targetState` is present if the target state was changed. */
   | UnitEvent<'kept', { before: FleetUnit; targetState?: TargetState | undefined }>
-  /** A request failed or was aborted. The units in `done` were changed before it; those in `remaining` were not sent. */
+  /** A request failed or was aborted. The units in `done` were changed earlier; those in `remaining` were not sent. */
   | UnitEvent<
       'send-failed',
       { sending: 'text' | 'target-state'; error: unknown; done: readonly string[]; remaining: readonly string[] }
@@ -86,7 +86,7 @@ export type StopEvent =
   /** A stop was requested. `targetState` is absent if a one-time stop command is used and the target state stays. */
   | UnitEvent<'stop-requested', { targetState?: TargetState }>
   | UnitEvent<'already-stopped'>
-  /** `inactive`: the unit is not loaded. `no-orders`: it runs unlaunched, which an original fleetd cannot stop. */
+  /** `inactive`: the unit is not loaded. `no-orders`: fleet did not start it, so an original fleetd cannot stop it. */
   | UnitEvent<'stop-refused', { why: 'inactive' | 'no-orders' }>
   | UnitEvent<'request-failed', { error: unknown }>
   /** All requests are sent; the wait for these units begins. */

@@ -47,7 +47,7 @@ export type CallOptions = {
 /** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
 export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
 
-/** A name without a type suffix gets `.service`. Methods reject with FleetOpsError, or with FleetApiError from the client. */
+/** Cluster operations as promises. Unit names default to `.service`. Errors are FleetOpsError or FleetApiError. */
 export type FleetOps = {
   /** Stores a unit or a template without starting it. Replaces a stored text only while the unit is inactive. */
   readonly submit: (name: string, text: string, options?: CallOptions) => Promise<void>
@@ -58,7 +58,7 @@ export type FleetOps = {
   readonly start: (name: string, text?: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
   /** Resolves when no machine runs the unit. It stays loaded. */
   readonly stop: (name: string, options?: CallOptions) => Promise<void>
-  /** Resolves when the new run is up. Restarts a global unit one machine at a time. */
+  /** Resolves when the unit is running again. Restarts a global unit one machine at a time. */
   readonly restart: (name: string, options?: CallOptions) => Promise<readonly FleetUnitState[]>
   /** Waits without changing anything, for example for a unit that another client starts. */
   readonly waitFor: (name: string, condition: WaitCondition, options?: CallOptions) => Promise<void>

@@ -15,7 +15,7 @@ import { migrationEngineVersion } from './registry/codec.ts'
 
 export type FleetEvents = ReturnType<typeof createFleetEvents>
 
-/** Log lines of one kind per ten minutes; further ones are only counted. */
+/** Limit on per-unit log lines of one kind in ten minutes; further ones are only counted. */
 const unitLinesMax = 20
 
 const errorFields = (error: unknown) => ({
@@ -52,7 +52,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
 
   /** The last failure of each unit, so that a retry that fails in the same way is not logged again. */
   const failures = new Map<string, string>()
-  /** An event for a failed call. An error of the store is logged only as part of its outage. */
+  /** Creates the logger of a failed call. Store errors go to the outage log instead, which reports an outage once. */
   const failure =
     (message: string, count?: () => void) =>
     (error: unknown, fields?: LogFields): void => {

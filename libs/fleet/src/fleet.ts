@@ -74,7 +74,7 @@ const controllerFactories: readonly ControllerFactory[] = [agentControllers, eng
 
 /** systemd sends no signal when a unit file is edited by hand. The agent notices after this time at the latest. */
 const runtimeCacheMaxAgeMs = 60_000
-/** The view of a list's first page serves its later pages for this long, unless the registry changes. */
+/** The registry read for a list's first page is reused for later pages this long, unless the registry changes. */
 const pageViewMs = 2000
 /** How long an API request waits for a fleetd that has just started to register. */
 const joinTimeoutMs = 2000
@@ -136,7 +136,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const events = createFleetEvents(log, meter, clock)
   const health = createStoreHealth(clock.monotonicMs, ttlMs * 0.75)
   const runtimeCache = createSystemdStateCache(units, clock, runtimeCacheMaxAgeMs)
-  /** Lists the loaded units, retrying until systemd answers: `agent_view = slice` would unload an omitted one. */
+  /** Lists the loaded units for a partial registry watch. It retries, because an omitted unit would be unloaded. */
   const loadedUnits = async (signal: AbortSignal): Promise<Iterable<string>> => {
     for (;;) {
       const runtimes = await runtimeCache.list().catch(events.agentFailed)

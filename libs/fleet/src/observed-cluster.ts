@@ -122,7 +122,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
 
   /**
    * Whether this machine must know if a key expired or was deleted, which may cost a request. The leader needs it for
-   * every machine key, and followers only for the leader's. If all asked about all, the load would be quadratic.
+   * every machine key, and followers only for the leader's. Asking for every key on every machine would be quadratic.
    */
   const needsExpiry = (key: Key): boolean => {
     const leader = view?.lease?.machine

@@ -163,7 +163,7 @@ function release(folder: string, number: number, draft: string, self: Holder, pi
     if (errnoOf(error) === 'ENOENT') return // The directory was deleted, and the lock with it.
     if (!isNoSpace(error)) throw error
     remove(draft)
-    // Closing the FIFO releases the lock. Without one, overwrite the file in place: a partial read also counts as released.
+    // Disk full: closing the FIFO releases the lock. Without a FIFO, overwrite in place; a torn file reads as released.
     if (pipe === undefined) overwrite(own, released)
   } finally {
     pipe?.close()

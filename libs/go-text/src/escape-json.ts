@@ -36,7 +36,7 @@ export function escapeGoJson(bytes: ByteString): ByteString {
   return escaped + portableLatin1Codec.latin1Slice(piece, 0, end)
 }
 
-/** U+2028 and U+2029 end a line in JavaScript before ES2019. */
+/** The escape for U+2028 or U+2029 at this offset, if any. Go escapes them because old JavaScript ends lines there. */
 function lineEndAt(bytes: ByteString, at: number): string | undefined {
   if (bytes.charCodeAt(at) !== 0xe2 || bytes.charCodeAt(at + 1) !== 0x80) return undefined
   const last = bytes.charCodeAt(at + 2)

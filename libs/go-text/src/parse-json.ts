@@ -6,7 +6,7 @@
 import { type ByteString, byteStringOf, decodeUtf8ByteString, err, map, ok, type Result } from '@cluster/prelude'
 import { goQuoteBytes } from './quote.ts'
 
-/** A JSON value with everything that decoding into a Go struct looks at: all fields, in order. */
+/** A parsed JSON value. Objects keep their fields in order, with duplicates, as decoding into a Go struct needs. */
 export type GoJson =
   | { readonly kind: 'null' }
   | { readonly kind: 'bool'; readonly value: boolean }
@@ -27,7 +27,7 @@ export function parseGoJson(text: ByteString): Result<GoJson, ByteString> {
   return scanner.isAtEnd ? value : err(scanner.unexpected('after top-level value'))
 }
 
-/** The first value of a text (json.Decoder): what follows it is not looked at. */
+/** Parses only the first JSON value and ignores the rest of the text, like Go's json.Decoder. */
 export function parseFirstGoJson(text: ByteString, depthMax: number = goDepthMax): Result<GoJson, ByteString> {
   const scanner = new Scanner(text, depthMax)
   const value = scanner.value()
@@ -127,7 +127,7 @@ class Scanner {
     }
   }
 
-  /** A scalar or an empty container; undefined: a container was opened and its first value comes next. */
+  /** Parses a scalar or an empty array or object. A non-empty one is pushed on `open`, and the result is undefined. */
   #begin(open: Frame[]): Result<GoJson | undefined, ByteString> {
     const character = this.#text.charAt(this.#at)
     switch (character) {
@@ -154,7 +154,7 @@ class Scanner {
     }
   }
 
-  /** Adds a value to its container. Returns true if the container is closed next. */
+  /** Adds a value to its array or object and reads the next delimiter. Returns true if that is the closing bracket. */
   #continue(frame: Frame, value: GoJson): Result<boolean, ByteString> {
     if (frame.kind === 'array') frame.items.push(value)
     else frame.fields.push([frame.key, value])
@@ -227,7 +227,7 @@ const closed = (frame: Frame): GoJson =>
 
 const escapes = new Map(Object.entries({ '"': '"', '\\': '\\', '/': '/', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }))
 
-/** Go quotes a byte as the rune with that code point. */
+/** Quotes a byte for a syntax error as Go does, which treats the byte's value as a Unicode code point. */
 function quoteCharacter(character: string): ByteString {
   if (character === "'") return "'\\''"
   if (character === '"') return `'"'`

@@ -1,4 +1,4 @@
-/** How Go's HTTP servers treat paths: those with doubled slashes or dots are redirected to the clean one. */
+/** Go's `http.ServeMux` redirects a path that contains `//`, `.` or `..` to its cleaned form. So do we. */
 
 /**
  * The path without `//`, `.` and `..`; a trailing slash stays.

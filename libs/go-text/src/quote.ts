@@ -23,14 +23,14 @@ export function goQuoteBytes(bytes: ByteString): ByteString {
 /** Represents an invalid UTF-8 byte as a lone surrogate. */
 const loneByte = (byte: number): string => String.fromCharCode(0xdc00 + byte)
 
-/** One character as Go's `strconv.QuoteRune` writes it; to Go a byte that is no UTF-8 is the character U+FFFD. */
+/** Quotes one character like Go's `strconv.QuoteRune`. An invalid UTF-8 byte (a lone surrogate) becomes U+FFFD. */
 export const goQuoteRune = (char: string): string => `'${goEscape(/\p{Cs}/u.test(char) ? '\ufffd' : char, "'")}'`
 
 function goEscape(char: string, quote: string): string {
   const code = char.codePointAt(0) ?? 0
   const named = char === quote ? quote : namedEscapes.get(char)
   if (named !== undefined) return `\\${named}`
-  // Go's IsPrint: letters, marks, numbers, punctuation, symbols, and of all blanks only the ASCII one.
+  // Go's IsPrint: letters, marks, numbers, punctuation, symbols, and the ASCII space but no other whitespace.
   if (char === ' ' || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(char)) return char
   if (code < 0x20 || code === 0x7f) return `\\x${hex(code, 2)}`
   // A lone surrogate stands for an invalid UTF-8 byte, as in the text of unit files.

@@ -1,9 +1,9 @@
-/** JSON as Go's encoding/json writes it, so that recorded answers, stored values and their hashes stay equal. */
+/** JSON as Go's encoding/json writes it, so that responses, stored values and hashes match the Go programs'. */
 
 /** Any JSON value. Members that are `undefined` are omitted from the output. */
 export type JsonValue = string | number | boolean | null | readonly JsonValue[] | JsonObject
 
-/** An object of JSON. */
+/** A JSON object. */
 export type JsonObject = { readonly [name: string]: JsonValue | undefined }
 
 /** Whether the value is an object, neither `null` nor a list. */

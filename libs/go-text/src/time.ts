@@ -37,7 +37,7 @@ function renderZone(minutes: number): string {
   return `${minutes < 0 ? '-' : '+'}${two(Math.floor(size / 60))}:${two(size % 60)}`
 }
 
-/** The date of a day since 1970, by counting from 0000-03-01 in eras of 400 years. */
+/** Formats days since 1970 as `YYYY-MM-DD`, with Howard Hinnant's `civil_from_days` algorithm. */
 function renderDay(daysSince1970: number): string {
   const days = daysSince1970 + 719_468
   const era = Math.floor(days / 146_097)

@@ -31,7 +31,7 @@ export type CallOptions = StreamOptions & {
 /**
  * A bidirectional streaming call. Iteration yields the server's messages until the server ends the call; leaving the
  * loop cancels it. A slow loop applies backpressure.
- * @throws GrpcError during iteration, as `call`
+ * @throws GrpcError during iteration, with the same codes as `GrpcClient.call`
  */
 export type GrpcStream<Request, Response> = AsyncIterable<Response> & {
   readonly send: (request: Request) => void

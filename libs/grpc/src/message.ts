@@ -55,7 +55,7 @@ export type ProtobufMessageType<Value, Input> = {
   readonly nested: Pick<ProtobufField<unknown>, 'toWire' | 'fromWire'> & { readonly describe: Describe }
 }
 
-/** A message as protobufjs holds it. The table guarantees the type of each value; `never` fits every converter. */
+/** A message in protobufjs's representation. Values are typed `never`, so that any field's converter accepts them. */
 type WireMessage = Readonly<Record<string, never>> & { readonly $unknowns?: readonly Uint8Array[] }
 
 /** Declares a message type by its name and its fields. */
@@ -101,7 +101,7 @@ export function message<const Table extends Fields>(
   }
 
   const fromWire = (wire: WireMessage): DecodedMessage<Table> => {
-    // protobufjs treats a declared field with the wrong wire type as unknown. It must not pass as its default value.
+    // protobufjs skips a declared field with the wrong wire type as unknown. Throw instead of returning its default.
     for (const unknown of wire.$unknowns ?? []) {
       const fieldNumber = protobuf.Reader.create(unknown).uint32() >>> 3
       const declared = fields.find(([, { number }]) => number === fieldNumber)

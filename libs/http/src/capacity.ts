@@ -6,8 +6,8 @@ import { MemoryBudget } from './memory-budget.ts'
 /** A connection of any listener, as seen by the connection limit. */
 export type EvictableConnection = {
   /**
-   * Closes the connection if it is idle, or if its client's liveness cannot be observed, and it has received nothing
-   * since the last call. Returns whether it was closed.
+   * Closes the connection to make room for a new one, if it has received nothing since the last call and is idle,
+   * closing, or paused (so that a disconnect would go unnoticed). Returns whether it was closed.
    */
   evictIfIdle(): boolean
 }
@@ -32,7 +32,7 @@ export class ConnectionLimiter {
       ...processWideListenerLimits,
       ...limits,
     }
-    // With a very low descriptor limit, a third of it is still available for connections.
+    // Reserve descriptors for files, but always leave at least a third of the process's limit for connections.
     this.connectionsMax = Math.max(descriptorsMax - descriptorsKept, Math.floor(descriptorsMax / 3))
     this.handshakesMax = handshakesMax
     this.incoming = new MemoryBudget(incomingBytesMax)

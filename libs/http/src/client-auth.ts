@@ -54,8 +54,8 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
     const isAgent = readCertificateRole(certificate)?.role === 'agent'
-    // A pinned certificate (one that is itself in the CA file) may lack extKeyUsage; it then counts as a cluster
-    // member's.
+    // A store member's certificate is one that is also valid for servers. So is one without extKeyUsage, which is
+    // accepted only if it is pinned (listed in the CA file itself).
     const isPeer = !isAgent && certificate.extensions.extKeyUsage?.includes('server') !== false
     if (allowedClients === 'peers' && !isPeer) {
       const hint = 'show a certificate with the profile peer, or join by "fleetctl token create --store"'

@@ -42,7 +42,7 @@ export class HttpError extends ClusterError<HttpErrorCode> {
   override readonly name = 'HttpError'
 }
 
-/** By code, not by class: a program's lazily loaded TLS bundle has its own copy of the class. */
+/** Checks the error code instead of `instanceof`, because the lazily loaded TLS bundle has its own `HttpError`. */
 const isHttpError = (error: unknown): error is HttpError => isClusterError(error) && error.code.startsWith('http/')
 
 const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
@@ -140,7 +140,7 @@ export function toHttpError(error: unknown, place: string): HttpError {
   if (isTlsErrno(errno)) {
     // Errors from our own certificate check already carry a hint.
     const found = error instanceof Error && 'hint' in error ? String(error.hint) : undefined
-    // Node has no code for this error, and newer versions let OpenSSL refuse weak keys before our check runs.
+    // In newer Node versions OpenSSL refuses a weak key before our check runs. Only the message identifies that error.
     const isWeak = error instanceof Error && error.message.endsWith('key too weak')
     const hint = found ?? (isWeak ? weakKey : tlsHints[errno]) ?? tlsHint
     return new HttpError('http/tls', `no TLS with ${place}`, { hint, cause: error })

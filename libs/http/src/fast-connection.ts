@@ -52,7 +52,7 @@ const firstLookBytes = 2048
 const outputBytesMax = 64 * 1024
 /** A longer response is written in pieces of this size, so that a slow reader can be told from a stalled one. */
 const pieceBytes = 256 * 1024
-/** Up to this size, copying a body into the head's string is cheaper than a separate write. */
+/** Up to this size, a response body is appended to its headers, because copying is cheaper than a second write. */
 const joinedBytesMax = 16 * 1024
 const recentBlocksMax = 8
 const recentBlockBytesMax = 2048
@@ -97,7 +97,7 @@ export class Connection implements EvictableConnection {
   #output = ''
   /** The part of a long response that is not written yet. */
   #rest: Buffer | undefined
-  /** This connection's entries in the process's memory budgets, while it holds memory. */
+  /** Handles by which the process-wide memory limits track this connection's buffered input and output. */
   #inputHolder: MemoryBudgetConsumer | undefined
   #outputHolder: MemoryBudgetConsumer | undefined
   /** Whether data has arrived since the last idle check. */
@@ -165,7 +165,7 @@ export class Connection implements EvictableConnection {
     if (isAhead && this.#phase === 'none') this.#wait('ahead', this.#context.limits.aheadTimeoutMs)
   }
 
-  /** Counts large request headers against the process's memory budget until their response ends. */
+  /** Counts large request headers against the memory limit for all connections, until their response ends. */
   holdHead(sizeBytes: number): void {
     if (sizeBytes <= uncountedHeadBytes || this.#socket.destroyed) return
     this.#heldHeadBytes = sizeBytes
@@ -249,7 +249,7 @@ export class Connection implements EvictableConnection {
       else this.#refuse(badRequest)
       return
     }
-    // The listener began to close after the last response was sent with keep-alive.
+    // The listener is shutting down, so close this keep-alive connection now that it is between requests.
     if (isBetween && this.#context.isClosing) {
       this.#end()
       return
@@ -265,7 +265,7 @@ export class Connection implements EvictableConnection {
     this.#scannedBytes = 0
   }
 
-  /** @returns whether input was consumed; if not, more is needed */
+  /** Parses the request line and headers. Returns false if more input is needed. */
   #readHead(input: Buffer): boolean {
     const from = this.#from
     // RFC 9112 §2.2: one empty line before a request is ignored.
@@ -513,7 +513,7 @@ export class Connection implements EvictableConnection {
     else this.#advance()
   }
 
-  /** Sends an error response and closes. Returns true, which the parse loop takes as progress. */
+  /** Sends an error response and closes. Returns true ("input was handled"), so parse methods can return it. */
   #refuse(refusal: ErrorResponse): true {
     this.#output += renderErrorResponse(refusal)
     this.#end()

@@ -160,7 +160,7 @@ export async function openFrameStream(options: FrameClientOptions): Promise<Open
       // unverified certificate.
       if (secure !== undefined && socket instanceof TLSSocket && socket.authorized)
         followCertificates(socket, options, secure, first?.cert)
-      // No data arrives on this socket, but it must be read to notice that it has closed.
+      // The server sends no data, but Node notices that the socket has closed only if it is being read.
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
     })

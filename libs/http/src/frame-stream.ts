@@ -18,7 +18,7 @@ const lengthBytes = 4
 const firstBytes = 1024 * 1024
 
 export function createFrameSender(socket: Duplex): FrameSender {
-  /** The frames of this tick. They go out in one write, because one copy costs less than a write for each piece. */
+  /** Frames queued in this event-loop tick. They are sent in one write, which is cheaper than one per frame. */
   let queued: Uint8Array[] = []
   let queuedBytes = 0
   const flush = (): void => {

@@ -1,7 +1,7 @@
 /**
- * HTTP as values. `serve` runs a handler (a function from request to response) on a TCP port, a unix socket or a socket
- * from systemd. `createHttpClient` is a client with timeouts and coded errors. `serveExchanges` is a faster listener
- * with a lower-level interface.
+ * HTTP servers and clients. `serve` runs a handler (a function from request to response) on a TCP port, a unix socket
+ * or a socket from systemd. `createHttpClient` is a client with timeouts and error codes. `serveExchanges` is a faster
+ * server with a lower-level interface.
  * @packageDocumentation
  */
 export {

@@ -58,13 +58,13 @@ export const defaultServeLimits = {
 
 /** The limits of all listeners of a process together. */
 export const processWideListenerLimits = {
-  /** The file descriptors that are reserved for the log, snapshots and other files. */
+  /** The file descriptors that are reserved for the Raft log, snapshots and other files. */
   descriptorsKept: 150,
   /** The maximum number of concurrent TLS handshakes. A further one aborts the oldest. */
   handshakesMax: 256,
   /**
-   * The memory for incomplete requests, and for long heads of streamed responses. Above it, the slowest clients are
-   * disconnected.
+   * The memory for incomplete requests, and for large request headers kept during a streamed response. Above it, the
+   * slowest clients are disconnected.
    */
   incomingBytesMax: 64 * mebibyte,
   /** The memory for responses that clients have not read yet. Above it, the slowest clients are disconnected. */

@@ -2,7 +2,7 @@
 
 /** A connection or request that holds memory for a client. */
 export type MemoryBudgetConsumer = {
-  /** Frees this client's buffers, disconnecting it if needed. Called when all clients exceed the memory limit. */
+  /** Frees this client's buffers, disconnecting it if needed. Called when the total is above the memory limit. */
   evict(): void
 }
 
@@ -28,7 +28,7 @@ export class MemoryBudget {
   }
 
   /**
-   * Sets how much memory a holder has, replacing its previous amount.
+   * Records the memory that a connection or request now holds. Above the total limit, the oldest ones are evicted.
    *
    * @param ownBytes memory that only this holder has
    * @param shared a buffer that other holders may have too

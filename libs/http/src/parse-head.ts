@@ -25,7 +25,7 @@ export type RequestLine = {
   readonly minorVersion: 0 | 1
 }
 
-/** The parsed header lines of a request. It excludes the request line, so many requests can share one block. */
+/** The parsed header lines of a request. The request line is excluded, so the result can be cached and reused. */
 export type ParsedHeaders = {
   readonly kind: 'block'
   /** From the byte after the request line to the end of the empty line. */

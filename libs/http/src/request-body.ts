@@ -8,7 +8,7 @@ import { badRequest, type ErrorResponse, parseHeaderLines } from './parse-head.t
 const chunkLine =
   /^([0-9a-f]{1,12})((?:;[\w!#$%&'*+.^`|~-]+(?:=(?:[\w!#$%&'*+.^`|~-]+|"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"))?)*)$/i
 
-/** The empty body. */
+/** A shared empty buffer, for requests without a body. */
 export const emptyBody: Uint8Array = new Uint8Array(0)
 
 /** The maximum length of a chunk-size line, including extensions. */

@@ -21,7 +21,7 @@ import { limitHandshakes } from './tls-handshakes.ts'
  */
 const rejectedMax = 64
 const tcpKeepAliveMs = 30_000
-/** The number of idle checks per idle timeout. */
+/** Connections are checked for activity this many times per idle timeout, and closed if every check finds none. */
 const idleChecksPerTimeout = 4
 
 /**
@@ -48,7 +48,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     isClosing: false,
   }
   const onConnection = (socket: Socket): void => {
-    // The client's certificate was refused.
+    // The client certificate check runs first, and destroys the socket if it refuses the certificate.
     if (socket.destroyed) return
     const beyondOwn = context.open.size + 1 - limits.connectionsMax
     const beyond = Math.max(beyondOwn, capacity.connectionCount + 1 - capacity.connectionsMax)

@@ -205,7 +205,7 @@ async function respond(response: HttpResponse, incoming: IncomingMessage, outgoi
   // Node's flat header list preserves duplicates and the case of names.
   const flat = headers.flat()
   const isWhole = body === undefined || typeof body === 'string' || body instanceof Uint8Array
-  // Do not drain for a streamed response, which may still be reading the request body.
+  // Discard the unread request body, unless the response is streamed: its generator may still be reading it.
   if (isWhole && !incoming.complete) await drain(incoming)
 
   if (isWhole && mayHaveBody(status) && getHeader(headers, 'content-length') === undefined) {

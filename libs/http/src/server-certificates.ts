@@ -45,7 +45,7 @@ export async function fetchServerCertificates(
   }
 }
 
-/** Longer chains are refused anyway. */
+/** The most certificates that are read from a peer's chain. Verification would refuse a longer chain anyway. */
 const chainLengthMax = 16
 
 /**

@@ -114,7 +114,7 @@ export class TlsContext {
     )
     const [worst] = findings
       .filter(({ severity, kind }) => severity === 'error' && !(isPinned && kind === 'wrong-purpose'))
-      // OpenSSL understands more critical extensions than `check`. If it accepted the chain, it has enforced them.
+      // Allow critical extensions unknown to us if OpenSSL accepted the chain, except policy ones, which it ignores.
       .filter(({ kind }) => kind !== 'unknown-rule' || opensslError !== undefined || hasPolicyRule)
       .toSorted(byImportance)
     if (worst !== undefined) return { kind: 'refused', refusal: { ...worst, certificate } }

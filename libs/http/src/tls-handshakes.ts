@@ -18,7 +18,7 @@ export function limitHandshakes(
   refusals: RefusedConnectionLog,
 ): () => void {
   /**
-   * Keyed by the client's address and port, because `connection` and `secureConnection` get different socket objects.
+   * Pending handshakes by client address and port: `connection` and `secureConnection` get different socket objects.
    */
   const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
 

@@ -20,7 +20,7 @@ const syncIntervalMs = 10_000
 export async function autoSyncEndpoints(options: FollowMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, before = '', keep, list, clock, random, log } = options
   const given = endpoints.all
-  // Use only URLs with a scheme of the configured endpoints, so that a member cannot downgrade https to http.
+  // Accept a member's URL only if a configured endpoint has the same scheme, to prevent a downgrade to http.
   const schemes = given.map((url) => new URL(url).protocol)
   const usable = (urls: readonly string[]): readonly string[] =>
     urls.flatMap((url) => (URL.canParse(url) && schemes.includes(new URL(url).protocol) ? [new URL(url).origin] : []))

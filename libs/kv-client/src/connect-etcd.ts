@@ -112,8 +112,8 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
 }
 
 /**
- * Whether the server has this API. Only an invalid response means no. An outage or a missing leader throws, so that the
- * client does not switch to the other, empty keyspace.
+ * Whether the server speaks the etcd API (v2 or v3) that `kv` uses. False only if the response is invalid for that API.
+ * An outage or a missing leader throws, so that the client does not switch to the other API's empty keyspace.
  */
 async function hasApi(kv: Kv): Promise<boolean> {
   try {

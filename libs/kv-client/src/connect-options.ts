@@ -29,8 +29,8 @@ export type EtcdConnectOptions = {
   readonly requestTimeoutMs?: number
   /**
    * How often an idle watch checks that its server is alive. Default 1000. Keep this plus the request timeout well
-   * below the TTLs in the store: a store that stalls for longer expires keys when it resumes, and a watch that missed
-   * the stall would report their owners as lost.
+   * below the TTLs in the store. A server that freezes for longer than a TTL expires keys when it resumes; if the watch
+   * did not notice the freeze, its caller would wrongly conclude that the machines behind those keys have died.
    */
   readonly probeMs?: number
   /** Default: the system's clock and random source. */
@@ -43,7 +43,7 @@ export type EtcdConnectOptions = {
 export type EtcdStore = Kv &
   AsyncDisposable &
   Pick<HttpClient, 'addresses'> & {
-    /** The API in use, for hints that name a command. `v2` until it has been detected. */
+    /** The etcd API in use, so that error hints can suggest the right command. `v2` until detection has finished. */
     readonly api: () => 'v2' | 'v3'
     /** Checks the health of one endpoint. Throws the same errors as `Kv.get`. */
     readonly check: (endpoint: string) => Promise<void>

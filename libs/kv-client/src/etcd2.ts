@@ -103,7 +103,7 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
 
   const remove = async (key: Key, options: DeleteOptions): Promise<Result<Revision, Conflict>> => {
     const { onlyIf, signal } = options
-    // These preconditions cannot hold for an existing key, so the delete always conflicts.
+    // No existing key is absent or at revision 0, so a delete with either precondition always conflicts.
     if (onlyIf?.kind === 'absent' || (onlyIf?.kind === 'revision' && onlyIf.revision === 0)) {
       return conflict(key, await readEntry(key, signal))
     }

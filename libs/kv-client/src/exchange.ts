@@ -54,7 +54,7 @@ export async function sendWithFailover(connection: V2Connection, request: KeysRe
     const attempt = await tryEndpoint(connection, endpoint, request)
     if (attempt.kind === 'answered') return attempt
     const { failure } = attempt
-    // All members hold the same data, so a response that is too large at one is too large at all.
+    // Do not fail over after an abort or an oversized response: every member would send the same data.
     if (failure.code === 'kv/aborted' || isClusterError(failure.cause, 'http/body-too-large')) throw failure
     log.debug('endpoint failed', { endpoint, code: failure.code, reason: failure.message })
     return attempt
@@ -100,7 +100,7 @@ async function tryEndpoint(
   return { kind: 'answered', value: { endpoint, answer, clusterId: readClusterIdHeader(response.headers) } }
 }
 
-/** The `cause` texts of etcd errors that guarantee that nothing was written, each with a hint for the operator. */
+/** Server errors (by their `cause` text) after which nothing was written, each with a hint for the operator. */
 const remedies: ReadonlyMap<string, string> = new Map([
   ['etcdserver: no space', 'make room on the disk of the store: writing goes on by itself'],
   ['etcdserver: too many requests', 'write fewer at once'],

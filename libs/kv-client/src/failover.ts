@@ -13,7 +13,7 @@ export type EndpointAttempt<Value, Failure> =
       readonly failure: Failure
       /** The server may have executed the request. */
       readonly mayHaveExecuted: boolean
-      /** The server is healthy and only rejected this request, so it keeps its place in the order. Default: false. */
+      /** The server is healthy and only rejected this request, so it is not marked as failed. Default: false. */
       readonly isHealthy?: boolean
     }
 

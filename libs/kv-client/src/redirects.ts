@@ -28,7 +28,7 @@ const contentTypes = { form: 'application/x-www-form-urlencoded', json: 'applica
 export const basicAuthorization = ({ username, password = '' }: Pick<EtcdConnectOptions, 'username' | 'password'>) =>
   username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`
 
-/** Returns the first response that is not a redirect. @throws HttpError, or the error from `refuse` */
+/** Follows redirects and returns the final response. @throws HttpError, or the error from `refuse` */
 export async function fetchWithRedirects(
   { client, authorization, endpoints, onRequest, refuse }: RedirectOptions,
   { url: first, body, ...request }: RedirectableRequest,

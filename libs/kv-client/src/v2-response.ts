@@ -1,6 +1,6 @@
 /**
- * Decodes and validates a response of the v2 keys API, for the `Kv` port and for `createV2Api`. The checks are written by
- * hand because every read of the store passes here, and because a tree may be too deep for recursion. Pure.
+ * Decodes and validates a response of the v2 keys API, for the `Kv` port and for `createV2Api`. It uses no schema
+ * library, because every read of the store passes here, and because a tree may be too deep for recursion. Pure.
  *
  * @see docs/rules/etcd-v2.md §1.8 to §1.10, §2.4
  */

@@ -53,7 +53,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
   if (options.signal.aborted) return
   options.signal.addEventListener('abort', onAbort, { once: true })
 
-  // Polls go on while the caller is busy, so that a burst does not outrun etcd's history.
+  // Keep polling and buffer events while the caller is busy, or a burst could push them out of etcd's history.
   const pending: KvEvent[] = []
   let wake = (): void => undefined
   let ended: { readonly error: unknown } | undefined
@@ -166,8 +166,8 @@ async function refusal(endpoint: Endpoint, response: FetchResponse): Promise<KvE
 }
 
 /**
- * A member whose index is below the last seen one either lags behind, or its store was restored or replaced. A quorum
- * read tells which, because it cannot lag.
+ * Throws `kv/compacted` if the store was restored or replaced. A member whose index is below the last one seen may also
+ * just lag behind; a quorum read, which is never stale, tells the two cases apart.
  */
 async function checkNotRewound(options: WatchOptions, seen: number): Promise<void> {
   const { path, signal } = options

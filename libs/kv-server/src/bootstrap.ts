@@ -32,15 +32,15 @@ export type MemberSettings = {
    */
   readonly publishesPeerUrls?: boolean | undefined
   readonly clusterToken: string
-  /** The peer URLs of each founding member, this one included. Default: this member founds a cluster alone. A member with new `peerUrls` also looks for the others at these. */
+  /** The peer URLs of all initial members (`--initial-cluster`), including this one. Default: this member alone. */
   readonly founders?: readonly (readonly string[])[] | undefined
-  /** The running cluster that this member joins, instead of founding one. `fetchClusterToJoin` asks for it. */
+  /** The running cluster to join instead of bootstrapping a new one, as returned by `fetchClusterToJoin`. */
   readonly joins?: ClusterJoinInfo | undefined
-  /** The version the cluster speaks from its first start: `2.3.0`. */
+  /** The etcd cluster version that a new cluster records and reports in `/version`, such as `2.3.0`. */
   readonly clusterVersion: string
   /**
-   * Turns a backup, or the data of a surviving member, into a one-member cluster (`--force-new-cluster`,
-   * docs/rules/etcd-v2.md §5.6). It is ignored until the member has been started without it, and on an empty directory.
+   * Turns a backup, or a surviving member's data, into a one-member cluster (`--force-new-cluster`,
+   * docs/rules/etcd-v2.md §5.6). Acts once, until a start without it. Ignored on an empty directory.
    */
   readonly isForcedNewCluster?: boolean
 }
@@ -106,7 +106,7 @@ export async function bootstrap(
   else await proposeAndWait(replica, { ...version, kind: 'create' })
 }
 
-/** A failure does not stop the start, because the other members also find this one by the URLs in its handshake. */
+/** Updates this member's stored peer URLs. A failure is only logged, as peers also learn them when it connects. */
 async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[], log: Logger): Promise<void> {
   try {
     await replica.changeMembers({ kind: 'update', id: replica.status.memberId, peerUrls })

@@ -31,7 +31,7 @@ export function createBufferLatin1Codec(): Latin1Codec {
 }
 
 /**
- * Copies a substring. V8 keeps the whole parent string alive while a slice of it is in use, and the history keeps
- * values for long.
+ * Copies a substring. V8 keeps the whole parent string alive while a slice of it is in use, and values stay in the
+ * watch history for a long time.
  */
 export const copySubstring = (part: ByteString): ByteString => Buffer.from(part, 'latin1').toString('latin1')

@@ -249,9 +249,7 @@ async function* watch(
   let wake = (): void => undefined
   const stir = (): void => wake()
 
-  /**
-   * Called while the store applies entries, so it only queues. Events are converted when the consumer asks for them.
-   */
+  /** The watcher's callback. It runs while log entries are applied, so it only queues events for later conversion. */
   const take = (watcher: Watcher): void => {
     for (const event of watcher.take()) {
       // When the watched node itself is removed, the store delivers the event twice.

@@ -16,7 +16,7 @@ export type KvServerErrorCode =
   | 'kv-server/wrong-state'
   /** A worker thread of the store has exited, so no more writes are acknowledged. */
   | 'kv-server/thread-died'
-  /** The file of the worker threads cannot be started. */
+  /** The script file for the worker threads does not exist. */
   | 'kv-server/no-worker'
   /** A member that is to join a cluster was not added to it. */
   | 'kv-server/not-joined'

@@ -1,7 +1,4 @@
-/**
- * The limits of one store for all its clients together. docs/operating.md shows these numbers. Sizes in bytes, times in
- * ms.
- */
+/** Server-wide limits, shared by all clients. docs/operating.md lists them. Sizes are in bytes, times in ms. */
 export const serverLimits = {
   /** The maximum size of a form body, as in Go and therefore in etcd. */
   formSizeBytesMax: 10 * 2 ** 20,
@@ -13,7 +10,7 @@ export const serverLimits = {
   waitingBytesMax: 64 * 2 ** 20,
   /** The limit for concurrent reads of large values and directories. Each one keeps overwritten versions in memory. */
   largeReadsMax: 16,
-  /** How long the client of a large read may stall: normally, and while other reads are queued. */
+  /** A client that stops reading a large response is disconnected after this long; sooner if other reads wait. */
   largeReadStallMs: 30_000,
   largeReadStallInLineMs: 5000,
 } as const

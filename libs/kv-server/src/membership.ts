@@ -78,10 +78,7 @@ export const removeMemberCommand = (id: string): Command => deleteTreeCommand(`$
 /** Writes the tombstone of a removed member, so that its ID is never used again. Advances the store index by one. */
 export const tombstoneMemberCommand = (id: string): Command => createCommand(`${removedPath}/${id}`, '')
 
-/**
- * Deletes the tombstone of a removed member that is started with `--force-new-cluster`. Advances the store index by
- * one.
- */
+/** Deletes a removed member's tombstone, for `--force-new-cluster` on its data. Advances the store index by one. */
 export const deleteTombstoneCommand = (id: string): Command => deleteCommand(`${removedPath}/${id}`)
 
 /** Publishes a member's name and client URLs at each start. Advances the store index by one. */

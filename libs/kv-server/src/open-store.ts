@@ -26,7 +26,7 @@ export type StoreMembersApi = {
    * Adds a member, which can then be started. Resolves when the change is applied. @throws KvServerError, ReplicaError
    */
   readonly add: (peerUrls: readonly string[]) => Promise<void>
-  /** Removes a member permanently, unless that would cost the majority and is not forced. @throws KvServerError, ReplicaError */
+  /** Removes a member for good; refuses to lose quorum unless forced. @throws KvServerError, ReplicaError */
   readonly remove: (id: string, options?: MembershipChangeOptions) => Promise<void>
 }
 
@@ -38,8 +38,8 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly url: string | undefined
   readonly members: StoreMembersApi
   /**
-   * Corrects a wrong store time by the wall clocks of a majority, and keeps all remaining TTLs. Resolves with the
-   * correction in milliseconds. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
+   * Sets the cluster's shared TTL clock from the wall clocks of a majority of members. Keys keep their remaining TTL.
+   * Resolves with the change in ms. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
    */
   readonly resetClock: () => Promise<number>
   /** Writes a snapshot now, and waits until it is durable. */
@@ -51,9 +51,7 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly close: (graceMs?: number) => Promise<void>
 }
 
-/**
- * Small, because an empty log already takes two segments on disk; but large enough for the largest request of the API.
- */
+/** The default WAL segment size: small, as an empty log takes two segments, but enough for the largest request. */
 const smallSegmentBytes = 16 * 1024 * 1024
 
 /**

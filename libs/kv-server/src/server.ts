@@ -85,7 +85,7 @@ export type ServerOptions = {
    * flush blocks the event loop. Default: `workers` if the worker file is found; otherwise `none`, which is logged.
    */
   readonly threads?: 'workers' | 'none' | undefined
-  /** The built file of the worker; default: `worker.js` beside this module's built file. Bundled apps give theirs. */
+  /** The compiled script for worker threads. Default: `worker.js` next to this module. Bundled apps must set it. */
   readonly workerFile?: string | URL | undefined
   readonly snapshots?: Partial<SnapshotLimits> & { readonly keep?: number }
   /** Size of the log's segments, default 64 MiB. */
@@ -96,9 +96,9 @@ export type ServerOptions = {
   readonly newRootPassword?: string | undefined
   /** Allowed CORS origins; `*` allows all. Default: none. */
   readonly corsOrigins?: readonly string[] | undefined
-  /** Names by which clients may call this server, beside those in its client URLs, IP addresses and localhost. */
+  /** Extra names allowed in the `Host` header. Hosts of the client URLs, IP addresses and localhost always are. */
   readonly access?: Omit<AllowedHostsAndOrigins, 'origins'> | undefined
-  /** Limits some clients, for example by their certificates. Default: none. */
+  /** Restricts what some clients may access, for example by their certificates. Default: no restriction. */
   readonly gate?: ClientAccessFilter | undefined
   readonly limits?: ExchangeLimits | undefined
   readonly log?: Logger | undefined
@@ -121,7 +121,7 @@ export interface Server extends AsyncDisposable {
   readonly replica: Replica
   /** The last entry in the snapshot from which this member started; 0 if it had none. */
   readonly restoredIndex: number
-  /** The store for this process. */
+  /** Direct access to the store from this process, without HTTP. */
   readonly kv: Kv
   /** In the order of `listen`. */
   readonly listeners: readonly HttpListener[]
@@ -211,7 +211,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
     const { handler, resetRoot } = assembleHandler(options, replica, hasher, refusals)
     if (options.newRootPassword !== undefined) await resetRoot(options.newRootPassword)
     const listeners: HttpListener[] = []
-    // In parallel, so that each listener gets the whole grace period.
+    // Close the listeners in parallel, so that each gets the whole grace period.
     closers.push(async () => {
       await Promise.all(listeners.map((listener) => listener.close(graceMs)))
     })

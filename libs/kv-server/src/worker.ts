@@ -1,6 +1,6 @@
 /**
- * The entry file of the store's worker threads; `workerData.role` says which one it is. Build it as a separate file
- * beside your program. If it is not beside the index, pass its path.
+ * The entry point of the store's worker threads; `workerData.role` selects the thread's job. Bundle it as a separate
+ * file. Unless it is `worker.js` next to the server's own module, pass its path as `workerFile`.
  * @packageDocumentation
  */
 import { parentPort, workerData } from 'node:worker_threads'

@@ -7,7 +7,7 @@ import { checkKey, checkPrefix, describeInvalidValue } from './key.ts'
 import type { DeleteOptions, Key, Precondition, PutOptions, Revision } from './kv.ts'
 import { isRevision } from './revision.ts'
 
-/** The maximum TTL, about thirty years. Larger values overflow in stores, each in a different way. */
+/** The maximum TTL, about thirty years. Larger values cause integer overflows in the stores. */
 export const ttlSecondsMax = 1_000_000_000
 
 /**

@@ -33,7 +33,7 @@ export type FollowUpdate =
 export type FollowOptions = WatchOptions & {
   /** Without a signal, `follow` ends when the caller leaves the loop. */
   readonly signal?: AbortSignal | undefined
-  /** Default: the system's clock and random source. */
+  /** The clock and the random source for retry delays. Default: the system's. */
   readonly clock?: Clock | undefined
   readonly random?: Random | undefined
   readonly log?: Logger | undefined
@@ -61,9 +61,7 @@ export async function* follow(
   let mirror: Mirror | undefined
   let outageSinceMs: number | undefined
   let failures = 0
-  /**
-   * Set once a watch has failed as compacted. The watch then starts before the listing, which may outlast the history.
-   */
+  /** Set after `kv/compacted`. The watch then starts before the range read, so a slow read loses no events. */
   let hasCompacted = false
 
   while (!signal.aborted) {

@@ -95,7 +95,7 @@ export interface Kv {
    */
   range(prefix: Key, signal?: AbortSignal): Promise<KvSnapshot>
 
-  /** One entry; `undefined` when it is not there. Errors as `range`. */
+  /** One entry; `undefined` when the key does not exist. Throws the same errors as `range`. */
   get(key: Key, signal?: AbortSignal): Promise<KvEntry | undefined>
 
   /** Writes one value, creating missing parent directories. Throws as `range`, and `kv/invalid-key`. */

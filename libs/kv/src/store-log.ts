@@ -21,7 +21,7 @@ const overAfterMs = 60_000
 /** Grace period after an outage, in which requests that were already in flight may still fail. */
 const gracePeriodMs = 5000
 
-/** @param meanwhile the end of the store outage warning, which says what still works: `units keep running` */
+/** @param meanwhile text appended to the outage warning that says what still works, such as `units keep running` */
 export function createStoreOutageLog(log: Logger, clock: Clock, meanwhile: string): StoreOutageLog {
   const metMs = new Map<string, number>()
   let awaySinceMs: number | undefined

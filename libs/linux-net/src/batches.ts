@@ -14,7 +14,7 @@ export class IpBatchRunner implements AsyncDisposable {
    * The device names used since `ip -batch` and `bridge -batch` started. Both cache the interface index of each name.
    */
   readonly #named = new Set<string>()
-  /** `ifN` names for devices whose real name cannot appear in a batch. */
+  /** Maps device names that contain `#`, which starts a comment in a batch, to `if` plus the interface index. */
   #numbered: ReadonlyMap<string, string> = new Map()
 
   constructor(host: ProgramExecOptions) {
@@ -113,9 +113,9 @@ export class IpBatchRunner implements AsyncDisposable {
   }
 
   /**
-   * Finds the command that killed the batch; `ip` exits at the first neighbour that it cannot change. All commands run
-   * again, each followed by a marker that fails, and the first one without its marker is the cause. Repeating is safe:
-   * only `add-link` is not idempotent, and it runs in a batch of its own.
+   * Finds the command that made `ip -batch` exit, as it does at a neighbour that it cannot change. All commands run
+   * again, each followed by an invalid marker line. The first command whose marker prints no error is the cause.
+   * Repeating is safe: only `add-link` is not idempotent, and it runs in a batch of its own.
    */
   async #runOneByOne(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
     const failures: CommandFailure[] = []
@@ -190,8 +190,8 @@ function stepsOf(commands: readonly NetworkCommand[]): readonly (readonly Run[])
 }
 
 /**
- * Groups adjacent commands of the same program. Creating and deleting devices gets its own run, because the programs
- * cache indexes.
+ * Groups adjacent commands of the same program (`ip` or `bridge`) into batches. Commands that create or delete devices
+ * get a separate batch, because both programs cache interface indexes.
  */
 function runsOf(commands: readonly NetworkCommand[]): readonly Run[] {
   const runs: NetworkCommand[][] = []

@@ -47,7 +47,7 @@ export const observationError = (message: string, cause?: unknown): LinuxNetErro
 
 const packages: Readonly<Record<string, string>> = { ip: 'iproute2', bridge: 'iproute2', nft: 'nftables' }
 
-/** The error for a program that is not there. */
+/** The error for a program that is not installed. */
 export function programMissingError(program: string, cause?: unknown): LinuxNetError {
   return new LinuxNetError('linux-net/program-missing', `the program ${program} is not there`, {
     hint: `install the package ${packages[program] ?? program}`,

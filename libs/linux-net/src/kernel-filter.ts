@@ -23,7 +23,7 @@ export class HostPacketFilter implements KernelPacketFilter {
   #detection: Promise<FirewallBackend> | undefined
   /** Networks whose leftover rules in the unused firewall backend (nftables or iptables) have already been removed. */
   readonly #tidied = new Set<string>()
-  /** nft's listing of each script that was loaded. Some versions print rules differently from how they were written. */
+  /** The output of `nft list` after each script was loaded, because some nft versions reformat the rules. */
   readonly #printed = new Map<string, readonly string[]>()
 
   constructor(host: ProgramExecOptions & { readonly filterMode?: FirewallBackend }) {

@@ -18,7 +18,7 @@ import { samplePacketDrops } from './watch-drops.ts'
 
 /** The options of `openIprouteAdapter`. */
 export type IprouteAdapterOptions = ProgramExecOptions & {
-  /** Where filter rules go; absent: iptables where the host uses it, else nft, else iptables. */
+  /** The firewall backend. Default: iptables if the host already uses it or nft does not work, otherwise nft. */
   readonly filterMode?: FirewallBackend
 }
 
@@ -51,7 +51,7 @@ class SystemKernel implements Kernel {
   #busy = false
   #heard: string[] = []
   #known: NetworkStateCache | undefined
-  /** The last cached kernel state. It outlives invalidation, to decide which `ip monitor` events are relevant. */
+  /** The last value of `#known`, kept after that is discarded, to decide which `ip monitor` events are relevant. */
   #before: NetworkStateCache | undefined
   #devicesChanged = false
   #monitor: AsyncDisposable | undefined
@@ -69,7 +69,7 @@ class SystemKernel implements Kernel {
       const ipv6 = ownership.networks.some((network) => network.includes(':'))
       const forwarding = ownership.devices.some(({ kind }) => kind === 'vxlan')
       const state = await observeNetwork(this.#host, { ipv6, forwarding, signal })
-      // If a device was recreated under the same name, the batch processes have a stale index.
+      // If a device was recreated under the same name, `ip -batch` has cached a stale interface index for it.
       const before = new Map(this.#before?.state().links.map(({ name, index }) => [name, index]))
       // A link without an index was created by this adapter, so `ip -batch` and `bridge -batch` have its current index.
       if (state.links.some(({ name, index }) => ![undefined, index].includes(before.get(name))))
@@ -102,7 +102,7 @@ class SystemKernel implements Kernel {
       for (const command of commands) {
         if (!failed.has(command)) this.#known?.follow(command)
       }
-      // After a link change or a failure, only a new observation gives the exact state.
+      // After a link change or a failed command, the cached kernel state may be wrong, so force a new read.
       const certain = failures.length === 0 && !commands.some(({ kind }) => kind === 'add-link' || kind === 'set-link')
       if (!certain) this.#known = undefined
       return failures

@@ -8,7 +8,7 @@ import type { RouteLookup } from './state/kernel.ts'
 import type { ForwardingEntry, Link, Neighbour, NetworkState, Route, VxlanOptions } from './state/network-state.ts'
 import { normaliseDestination } from './state/prefix.ts'
 
-/** `ip` prints some fields as text or as a number, depending on the device type. A field of another type is absent. */
+/** An optional string. `ip` prints some fields as a number for some device types; such a value counts as absent. */
 const text = v.fallback(v.optional(v.string()), undefined)
 const number = v.optional(v.number())
 const flags = v.optional(v.array(v.string()), [])

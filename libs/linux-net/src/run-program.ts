@@ -42,7 +42,7 @@ export function startProgram(
 /**
  * Runs a program to its end.
  *
- * @returns also when it failed: look at `status` (-1 after a signal)
+ * @returns the exit status and output, even if the program failed; `status` is -1 if a signal killed it
  * @throws LinuxNetError `linux-net/program-missing`, `linux-net/timeout`; the reason of the signal when that fires
  */
 export async function runProgram(
@@ -81,7 +81,7 @@ export async function runProgram(
   }
 }
 
-/** The error for a program that does not answer. */
+/** The error for a program that does not finish within its timeout. */
 export const timeoutError = (what: string, timeoutMs: number): LinuxNetError =>
   new LinuxNetError('linux-net/timeout', `${what} did not end within ${timeoutMs} ms`, {
     hint: 'the machine is overloaded, or another program holds the lock of the kernel’s network tables',

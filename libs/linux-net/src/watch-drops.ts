@@ -2,7 +2,7 @@ import { ignoreErrors, observationError } from './errors.ts'
 import { type ProgramExecOptions, runProgram } from './run-program.ts'
 import type { PacketDrops } from './state/kernel.ts'
 
-/** How long packets are watched, in milliseconds. */
+/** The interval between the two readings of the kernel's drop counters. */
 const watchMs = 1000
 
 /**

@@ -1,7 +1,7 @@
 /// <reference path="./node-forge-asn1.d.ts" />
 /**
- * Typed access to node-forge's ASN.1 trees, for the structures that `node:crypto` does not expose: certificate extensions, CRLs,
- * certificate requests and PKCS#12. node-forge does all encoding and decoding.
+ * Typed access to node-forge's ASN.1 trees, for the structures that `node:crypto` does not expose: certificate
+ * extensions, CRLs, certificate requests and PKCS#12. node-forge does all encoding and decoding.
  */
 import asn1 from 'node-forge/lib/asn1.js'
 import { malformedError } from './errors.ts'
@@ -62,8 +62,8 @@ export function integer(value: bigint | number): Asn1 {
 export const encodeDer = (node: Asn1): Buffer => Buffer.from(asn1.toDer(node).getBytes(), 'latin1')
 
 /**
- * Decodes one value. node-forge also reads BER; the value must encode back to the same bytes, so that a signature over a
- * re-encoded part covers exactly the bytes that were received.
+ * Decodes one value. node-forge also reads BER; the value must encode back to the same bytes, so that a signature over
+ * a re-encoded part covers exactly the bytes that were received.
  *
  * @throws `pki/malformed`
  */
@@ -78,7 +78,7 @@ export function decodeDer(bytes: Buffer): Asn1 {
   return node
 }
 
-// Each accessor throws `pki/malformed` if the node is missing or has another tag.
+// Each function below that reads an ASN.1 node throws `pki/malformed` if the node is missing or has another tag.
 
 export function expectTag(node: Asn1 | undefined, ...expected: readonly number[]): Asn1 {
   if (node === undefined) throw malformedError('a value is missing')

@@ -188,8 +188,8 @@ const caExtensions = (pathLength: number, nameConstraints: NameConstraints | und
   ({ basicConstraints: { pathLength }, keyUsage: ['certSign', 'crlSign'], nameConstraints }) as const
 
 /**
- * The authority key identifier for what this CA signs. The CA's own subject key identifier is preferred, because other
- * tools may compute it differently.
+ * The authority key identifier for this CA's certificates and CRLs. The subject key identifier in the CA's certificate
+ * is preferred to a computed one, because the tool that created the CA may compute it differently.
  */
 export const authorityKeyIdentifier = ({ certificate, key }: Authority): string =>
   certificate.extensions.subjectKeyId ?? computeKeyIdentifier(key)

@@ -1,6 +1,6 @@
 /**
- * Reads certificates (RFC 5280 §4.1). OpenSSL parses each one first and verifies its signature. Names and extensions, which
- * `X509Certificate` exposes only as display text or not at all, are then taken from the same bytes.
+ * Reads certificates (RFC 5280 §4.1). OpenSSL parses each one first and verifies its signature. Names and extensions,
+ * which `X509Certificate` exposes only as display text or not at all, are then taken from the same bytes.
  */
 
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
@@ -96,7 +96,7 @@ export const readPublicKey = (der: Buffer): KeyObject =>
 function usableKey(read: () => KeyObject): KeyObject {
   try {
     const key = read()
-    // Node accepts the point at infinity as a key, and aborts the process when asked for its curve. Exporting it only throws.
+    // Reject an EC key that is the point at infinity: exporting it throws, while reading its curve would crash Node.
     key.export({ format: 'der', type: 'spki' })
     return key
   } catch (cause) {
@@ -108,7 +108,7 @@ function usableKey(read: () => KeyObject): KeyObject {
 export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): boolean =>
   encoded.issuer.equals(issuer.encoded.subject)
 
-/** Whether `issuer` issued the certificate: the names match, the algorithm is accepted, and OpenSSL verifies the signature. */
+/** Whether `issuer` issued the certificate: the names match, and the signature is valid with an accepted algorithm. */
 export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
   hasIssuerName(certificate, issuer) &&
   certificate.signatureAlgorithm.scheme !== undefined &&

@@ -79,7 +79,7 @@ function* buildChains(certificate: Certificate, options: CheckOptions): Generato
       if (!hasIssuerName(last, candidate)) continue
       if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
       if (signaturesLeft-- <= 0) return
-      // Chain a certificate with a refused signature algorithm unverified, so that `checkChain` reports
+      // If the signature algorithm is not accepted, extend the chain without verifying, so that `checkChain` reports
       // the algorithm instead of "unknown authority".
       if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
       yield* extend([...chain, candidate], candidate)

@@ -48,7 +48,7 @@ export class Depot {
     this.#files = new DepotFiles(folder)
   }
 
-  /** Never overwrites an existing file. @throws `pki/exists` */
+  /** Saves a new CA's key and certificate. @throws `pki/exists` instead of overwriting a file */
   async createAuthority(authority: Authority, passphrase?: Passphrase): Promise<void> {
     await this.#saveAuthority('ca', authority, passphrase)
     // etcd-ca keeps its next serial number here, and refuses a depot without the file. Our serial numbers are random.
@@ -128,7 +128,7 @@ export class Depot {
     return await this.#files.read(filesOf(name).key, 'key')
   }
 
-  /** Never overwrites an existing file. @throws `pki/exists` */
+  /** Saves a host's first certificate. @throws `pki/exists` instead of overwriting a file */
   async createCertificate(name: string, certificate: Certificate): Promise<void> {
     const file = filesOf(name).certificate
     // The journal is written first, so that every certificate that was handed out can be revoked.
@@ -222,7 +222,7 @@ export class Depot {
   /** Begins a CA rotation. @param passphrase the passphrase of the current CA's key */
   async prepareRotation(next: Authority, passphrase?: Passphrase): Promise<void> {
     if ((await this.readRotation()) !== 'none') throw outOfTurn()
-    // Verify the passphrase. Both keys are opened together until the rotation ends, so they must share it.
+    // Check the passphrase against the current key: during a rotation, one passphrase must decrypt both CA keys.
     await this.readAuthority(passphrase)
     await this.#files.remove('ca.next.key')
     await this.#saveAuthority('ca.next', next, passphrase)

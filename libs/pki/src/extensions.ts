@@ -1,4 +1,4 @@
-/** The X.509 extensions that decide what a certificate may be used for (RFC 5280 §4.2), and those of CRLs (RFC 5280 §5.2). */
+/** The X.509 extensions that restrict a certificate's use (RFC 5280 §4.2), and those of CRLs (RFC 5280 §5.2). */
 import { type AlternativeName, decodeAlternativeNames } from './alternative-names.ts'
 import * as asn1 from './asn1.ts'
 import { malformedError } from './errors.ts'

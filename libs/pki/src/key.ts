@@ -42,8 +42,8 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
   const isEncrypted = legacy !== undefined || /^-----BEGIN ENCRYPTED/m.test(text)
   const isEmpty = passphrase.length === 0
   try {
-    // etcd-ca writes legacy PEM encrypted with an empty passphrase, so that is tried. For PKCS#8 it is not: the attempt
-    // is slow, and no tool writes it.
+    // Try an empty passphrase on legacy PEM, because etcd-ca encrypts with one. Skip that for encrypted PKCS#8: the
+    // attempt is slow, and no tool writes such a file.
     if (!isEmpty || !text.includes('BEGIN ENCRYPTED'))
       return createPrivateKey({ key: legacy?.decryptLegacyPem(text, passphrase) ?? pem, passphrase })
   } catch (cause) {
@@ -59,8 +59,8 @@ export async function readKey(pem: string | Buffer, passphrase: string | Buffer 
 }
 
 /**
- * OWASP's recommendation for PBKDF2 with SHA-256: one guess takes about 0.1 s of CPU time. Node's own export uses only
- * 2,048.
+ * The iteration count that OWASP recommends for PBKDF2 with SHA-256: one passphrase guess takes about 0.1 s of CPU
+ * time. Node's own key export uses only 2,048.
  */
 const iterations = 600_000
 
@@ -139,15 +139,15 @@ export function describeKeyWeakness(key: KeyObject): string | undefined {
 export const publicKeyDer = (key: KeyObject): Buffer =>
   (key.type === 'private' ? createPublicKey(key) : key).export({ type: 'spki', format: 'der' })
 
-/** The key identifier of RFC 5280 §4.2.1.2 (1), in hexadecimal. SHA-1 only names the key here. */
+/** The key identifier of RFC 5280 §4.2.1.2 (1), in hexadecimal. SHA-1 is safe here: it is only a label. */
 export function computeKeyIdentifier(key: KeyObject): string {
   const [, subjectPublicKey] = asn1.decodeChildren(asn1.decodeDer(publicKeyDer(key)))
   return createHash('sha1').update(asn1.decodeBitString(subjectPublicKey)).digest('hex')
 }
 
 /**
- * Guards against denial of service. Verifying a signature takes a hundred times as long if the RSA exponent is as long as the
- * modulus, so a chain of such keys would block a server for seconds. Nearly all keys use 65537.
+ * Guards against denial of service. Verifying a signature takes a hundred times as long if the RSA exponent is as long
+ * as the modulus, so a chain of such keys would block a server for seconds. Nearly all keys use 65537.
  */
 export function hasBoundedVerifyCost(key: KeyObject): boolean {
   const { modulusLength = 0, publicExponent = 0n } = readEcOrRsaKeyDetails(key)

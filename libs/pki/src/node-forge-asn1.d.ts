@@ -1,4 +1,4 @@
-/** node-forge's ASN.1 module alone: it loads in a fraction of the time of the whole package. */
+/** Types for importing only node-forge's ASN.1 module, which loads much faster than the whole package. */
 declare module 'node-forge/lib/asn1.js' {
   import type forge from 'node-forge'
 

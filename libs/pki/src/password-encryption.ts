@@ -1,6 +1,6 @@
 /**
- * The password-based schemes that `node:crypto` has no API for, or no longer enables, from node-forge. Import this file only
- * dynamically: it loads the whole package.
+ * The password-based schemes that `node:crypto` has no API for, or no longer enables, from node-forge. Import this file
+ * only dynamically: it loads the whole package.
  */
 import forge from 'node-forge'
 
@@ -24,8 +24,8 @@ const legacyCiphers: Readonly<Record<string, readonly [algorithm: forge.cipher.A
 type WithPbe = { readonly pbe: { opensslDeriveBytes(password: string, salt: string, lengthBytes: number): string } }
 
 /**
- * Decrypts a PEM block with a `DEK-Info` header (RFC 1423), as etcd-ca and `openssl rsa -traditional` write it. Text with
- * another cipher is returned unchanged, for OpenSSL to try.
+ * Decrypts a PEM block with a `DEK-Info` header (RFC 1423), as etcd-ca and `openssl rsa -traditional` write it. Text
+ * with another cipher is returned unchanged, for OpenSSL to try.
  *
  * @throws if the padding is wrong, which usually means a wrong passphrase
  */

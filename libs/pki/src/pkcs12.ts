@@ -1,6 +1,6 @@
 /**
- * PKCS#12 (RFC 7292): one file with a private key and its certificates, as browsers and operating systems import it. It is
- * assembled from node-forge's parts, because `forge.pkcs12.toPkcs12Asn1` takes only RSA keys.
+ * PKCS#12 (RFC 7292): one file with a private key and its certificates, as browsers and operating systems import it. It
+ * is assembled from node-forge's parts, because `forge.pkcs12.toPkcs12Asn1` takes only RSA keys.
  */
 import { createHmac, type KeyObject, randomBytes } from 'node:crypto'
 import * as asn1 from './asn1.ts'
@@ -26,7 +26,7 @@ export type Pkcs12Options = {
 
 /**
  * Encodes a key and its certificates as a `.p12` file. @throws `pki/wrong-passphrase` if the passphrase is empty,
- * because programs interpret that differently
+ * because importing programs disagree on how to encode an empty one
  */
 export async function encodePkcs12({ key, certificates, name, passphrase }: Pkcs12Options): Promise<Buffer> {
   if (passphrase === '')

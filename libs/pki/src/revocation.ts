@@ -67,7 +67,7 @@ export async function createRevocationList(
   const template = {
     issuer: authority.certificate.encoded.subject,
     authorityKeyId: authorityKeyIdentifier(authority),
-    // A timestamp as the CRL number increases without a counter on disk.
+    // The CRL number must increase with each CRL. Using the time avoids keeping a counter on disk.
     crlNumber: BigInt(now.getTime()),
     thisUpdate: now,
     nextUpdate: new Date(now.getTime() + lifetimeMs),

@@ -9,7 +9,7 @@ const roles = ['member', 'agent', 'operator'] as const
 
 export type CertificateRole = (typeof roles)[number]
 
-/** A `member` may be a member of the store. An `agent` only runs units. */
+/** The role in a machine's certificate: a `member` may join the store's Raft cluster; an `agent` only runs units. */
 export type MachineRole = Exclude<CertificateRole, 'operator'>
 
 export const isMachineRole = (role: CertificateRole | undefined): role is MachineRole =>

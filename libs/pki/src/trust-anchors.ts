@@ -15,8 +15,8 @@ export const isTrustAnchor = (certificate: Certificate, authorities: readonly Ce
 
 /**
  * The `ca` option for `node:tls` with which OpenSSL has the same trust anchors as `check`. OpenSSL ends a chain at an
- * intermediate only if that is marked as trusted, as by `openssl x509 -addtrust`. Node's `allowPartialTrustChain` would do the
- * same, but `tls.Server` does not pass it on.
+ * intermediate only if that is marked as trusted, as by `openssl x509 -addtrust`. Node's `allowPartialTrustChain` would
+ * do the same, but `tls.Server` does not pass it on.
  */
 export function renderTrustStore(authorities: readonly Certificate[]): string {
   const trustSettings = encodeDer(sequence(sequence(...Object.values(extKeyUsageOids).map(objectId))))

@@ -1,6 +1,6 @@
 /**
- * Builds and signs certificates, requests and CRLs with `@peculiar/x509`. Import this file only dynamically: the library takes
- * tens of milliseconds to load, and `reflect-metadata`, which it needs, extends the global `Reflect`.
+ * Builds and signs certificates, requests and CRLs with `@peculiar/x509`. Import this file only dynamically: the
+ * library takes tens of milliseconds to load, and `reflect-metadata`, which it needs, extends the global `Reflect`.
  */
 import 'reflect-metadata'
 import { type KeyObject, webcrypto } from 'node:crypto'

@@ -28,7 +28,7 @@ export function editDistance(one: string, other: string, { swap = 2, atMost = In
       current.push(cost)
       if (cost < least) least = cost
     }
-    // Allow one extra, because a transposition builds on the row before this one.
+    // Exit early, with a margin of 1: a transposition can still reach a lower cost from the previous row.
     if (least > atMost + 1) return least
     before = above
     above = current

@@ -9,9 +9,7 @@ import { fileError, type QuadletProblem } from './problem.ts'
 import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
 
 export type QuadletFileSet = {
-  /**
-   * The directory name on the machines for these files: the local directory's name, or that of a single started file.
-   */
+  /** Names the directory under /var/lib/fleet/files on the machines. Taken from the local directory or single file. */
   readonly name: string
   /** The Quadlet files, their drop-ins and plain units, with paths relative to the directory. */
   readonly files: readonly QuadletFile[]
@@ -139,7 +137,8 @@ export function buildClusterUnits(
 const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
 
 /**
- * Adds the unit that writes the local files, and makes the services depend on it. A whole directory always gets one.
+ * Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. That unit
+ * is left out only if a single Quadlet file was selected and it references no local files.
  */
 function withFiles(
   set: QuadletFileSet,
@@ -178,7 +177,7 @@ function colocate(
   const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
   const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
-  // The unit that ships a single Quadlet's local files is destroyed with it, so it is no `MachineOf=` target.
+  // Candidates for the leader. A single Quadlet's file-writing unit is excluded: it is destroyed with that Quadlet.
   const free = units
     .filter(({ path }) => only === undefined || path !== undefined)
     .filter((unit) => !shared.includes(unit) || unitOptionValue(cluster.get(unit.name), 'Global') !== 'true')
@@ -210,7 +209,7 @@ const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: re
   text: lines.length === 0 ? text : `${text.trimEnd()}\n\n[${section}]\n${lines.join('\n')}\n`,
 })
 
-/** The lines of [X-Fleet]. */
+/** The options of the [X-Fleet] section, as `Key=value` lines. */
 const fleetLines = (options: readonly UnitOption[] = []): readonly string[] =>
   options.filter(({ section }) => section === 'X-Fleet').map(({ name, value }) => `${name}=${value}`)
 

@@ -36,7 +36,7 @@ import {
   volumeMapping,
 } from './references.ts'
 
-/** In the order of podman's arguments. */
+/** Maps the keys of `[Container]` to `podman run` flags. The rows are in the order of the generated arguments. */
 const table: readonly FlagMapping[] = [
   ...logFlagMappings,
   { keys: ['CgroupsMode'], words: cgroupsMode },

@@ -7,9 +7,7 @@ export type LocalFile =
   /** The path exists but cannot be shipped as text. */
   | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
 
-/**
- * The script bytes per unit line: a multiple of 3, so that each line is valid base64, and within fleet's line limit.
- */
+/** Script bytes per `StandardInputData=` line. A multiple of 3 needs no base64 padding; fits fleet's line limit. */
 const lineBytes = 1500
 
 /**

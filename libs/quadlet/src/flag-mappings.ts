@@ -12,7 +12,7 @@ import {
   wordsOfKey,
 } from './quadlet.ts'
 
-/** One table row: the keys that it handles, and the podman arguments that it produces. */
+/** Maps Quadlet keys to podman arguments: `words` builds the arguments from the values of `keys`. */
 export type FlagMapping = { readonly keys: readonly string[]; readonly words: (unit: Quadlet) => readonly string[] }
 
 /** How a key is read (docs/rules/quadlet.md §3). `text` may be empty; `if-yes` produces no argument for false. */
@@ -28,14 +28,14 @@ const readers: Readonly<Record<Exclude<ValueKind, 'yes' | 'if-yes'>, typeof word
   pairs: keyValuePairs,
 }
 
-/** `--security-opt label=type:` takes the value at its end, `--ip` as the next word. */
+/** The arguments for a flag and its value. A flag ending in `=` or `:` is joined to the value; others precede it. */
 function option(flag: string, value: string): readonly string[] {
   if (!/[=:]$/.test(flag)) return [flag, value]
   const space = flag.indexOf(' ')
   return space === -1 ? [`${flag}${value}`] : [flag.slice(0, space), `${flag.slice(space + 1)}${value}`]
 }
 
-/** Builds the row of one key. @param convert turns each value into the argument that podman gets */
+/** Maps one Quadlet key to a podman flag. @param convert turns each value into the argument that podman gets */
 export const mapKeyToFlag = (
   kind: ValueKind,
   key: string,
@@ -50,7 +50,7 @@ export const mapKeyToFlag = (
   },
 })
 
-/** Builds several rows of one kind. `ShmSize` maps to `--shm-size`; `Timezone:--tz` names its flag explicitly. */
+/** Maps space-separated keys to podman flags: `ShmSize` becomes `--shm-size`; `Timezone:--tz` names its own flag. */
 export const mapKeysToFlags = (kind: ValueKind, table: string): readonly FlagMapping[] =>
   table.split(' ').map((entry) => {
     const [key = '', flag = `--${dashed(key)}`] = entry.split(':')
@@ -84,7 +84,7 @@ const mappings = [
 ]
 const remapKeys = ['RemapUsers', 'RemapUid', 'RemapGid', 'RemapUidSize']
 
-/** The user namespace arguments, from `UserNS=` and the maps or from the deprecated `Remap…=` keys. */
+/** The user namespace arguments: from `UserNS=` and the UID/GID map keys, or from the deprecated `Remap…=` keys. */
 export const userNamespaceMapping: FlagMapping = {
   keys: [...mappings.flatMap(({ keys }) => keys), ...remapKeys],
   words: (unit) => {

@@ -2,7 +2,7 @@
 
 /** Machine-readable error kinds. Unlike a {@link QuadletWarning}, an error means that no service is generated. */
 export type QuadletErrorKind =
-  /** A line that is no section, comment or `Key=value`, or a key ahead of any section. */
+  /** A line that is not a section header, comment or `Key=value`, or an assignment before the first section. */
   | 'bad-line'
   | 'unknown-key'
   /** A required key is missing. */
@@ -30,14 +30,14 @@ export type QuadletWarning =
   | 'unread-owner'
   /** An earlier file with the same name takes precedence. */
   | 'hidden-file'
-  /** The cluster still has a unit whose file has left the folder. */
+  /** The cluster still has a unit whose Quadlet file was removed from the submitted directory. */
   | 'removed-file'
   /** The file has changed, but a volume or network that already exists on a machine is not recreated. */
   | 'not-recreated'
 
 /** An error or warning with its position and remedy. */
 export type QuadletProblem = {
-  /** The file as it was given, or the drop-in. */
+  /** The path of the Quadlet file or drop-in that has the problem, as the caller gave it. */
   readonly path: string
   /** 1-based. Problems of the whole file are reported at line 1. */
   readonly line: number

@@ -142,7 +142,7 @@ function volumeOptions(unit: Quadlet): readonly string[] {
   ].flatMap((option) => ['--opt', option])
 }
 
-/** An ID as podman reads it: also hexadecimal or octal. */
+/** Parses a UID or GID as podman does: decimal, hexadecimal or octal. Anything else is 0, with a warning. */
 function idNumber(unit: Quadlet, key: string): number {
   const text = lastValue(unit, key)
   const id = /^0\d+$/.test(text) ? Number(`0o${text}`) : Number(text || 'none')

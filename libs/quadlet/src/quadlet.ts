@@ -37,7 +37,7 @@ export type Quadlet = {
   readonly type: QuadletType
   /** The sections of the service being generated. */
   readonly sections: Section[]
-  /** The section of the file's type, as written. */
+  /** The type-specific section, such as `[Container]`, as it is written in the Quadlet file. */
   readonly own: Section
   /** Keyed by position and message, to remove duplicates: a value may be read once for each command of the service. */
   readonly problems: Map<string, QuadletProblem>
@@ -55,13 +55,13 @@ const assignments = (section: Section | undefined, key: string): readonly Quadle
 
 export const hasKey = (unit: Quadlet, key: string): boolean => assignments(unit.own, key).length > 0
 
-/** The assignments since the last empty one. */
+/** The assignments to `key` after its last empty assignment (`Key=`), which resets the list. */
 export function assignmentsSinceReset(section: Section | undefined, key: string): readonly QuadletLine[] {
   const found = assignments(section, key)
   return found.slice(found.findLastIndex(({ value }) => value === '') + 1)
 }
 
-/** The last assignment, without quotes around it; empty if there is none. */
+/** The last value of a key in the type-specific section, without surrounding quotes; empty if the key is not set. */
 export const lastValue = (unit: Quadlet, key: string): string => last(unit.own, key)
 
 /** The last value of a key in `[Service]`, without surrounding quotes. */
@@ -165,7 +165,7 @@ const escapes: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 }
 
-/** A word of a command line, in quotes where it needs them. `%` and `$` are systemd's to expand. */
+/** Quotes a word for an `Exec…=` line if necessary. `%` and `$` are not escaped, so that systemd expands them. */
 export const quoteWord = (word: string): string =>
   word === '' || /[\s\0-\x20\x7f"'\\]/.test(word)
     ? `"${word.replace(/[\0-\x20\x7f"\\]/g, (character) => escapes[character] ?? hexEscape(character))}"`

@@ -1,4 +1,4 @@
-/** Values that name other files of the set, or paths of the machine. Rules: docs/rules/quadlet.md §6. */
+/** Resolves values that refer to other Quadlet files or to host paths. Rules: docs/rules/quadlet.md §6. */
 
 import type { FlagMapping } from './flag-mappings.ts'
 import { serviceName } from './names.ts'
@@ -46,7 +46,7 @@ export function absolutePath(unit: Quadlet, path: string): string {
 export const quadletFileDirectory = (path: string): string =>
   (path.startsWith('/') ? path : `/etc/containers/systemd/${path}`).replace(/\/[^/]*$/, '') || '/'
 
-/** The source of a volume or mount. */
+/** Resolves the source of a volume or mount (a path, a name or a Quadlet file), and adds the dependency on it. */
 function storageSource(unit: Quadlet, at: string | QuadletLine, written: string, types: RegExp): string {
   const source = written.startsWith('.') ? absolutePath(unit, written) : written
   if (source.startsWith('/')) addSetting(unit, 'Unit', 'RequiresMountsFor', quoteWord(source))

@@ -78,7 +78,7 @@ export function ensureSection(sections: Section[], name: string): Section {
   return added
 }
 
-/** Gives a section another name, or joins it to the one that has this name. */
+/** Renames a section. If a section named `newName` exists, the lines are appended to that one instead. */
 export function renameSection(sections: Section[], name: string, newName: string): void {
   const index = sections.findIndex((section) => section.name === name)
   const section = sections[index]

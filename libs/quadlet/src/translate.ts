@@ -20,10 +20,7 @@ import { ensureSection, findSection, readSections, renameSection, renderSections
 
 /** A Quadlet file or drop-in. */
 export type QuadletFile = {
-  /**
-   * The base for relative paths in the file. If it is relative itself, it is taken to be below
-   * `/etc/containers/systemd`.
-   */
+  /** The file's path, absolute or below `/etc/containers/systemd`. Relative paths in the file start at its folder. */
   readonly path: string
   readonly text: string
 }
@@ -202,9 +199,7 @@ function refuseNames(units: readonly Quadlet[]): void {
   }
 }
 
-/**
- * Refuses the files that depend on a refused file. A container without its volume would lose its data when it stops.
- */
+/** Propagates errors to dependent files: a container that ran without its volume would lose data when it stops. */
 function refuseDependents(units: readonly Quadlet[]): void {
   const users = new Map<Quadlet, Quadlet[]>()
   for (const unit of units) for (const needed of unit.needs.keys()) getOrCreate(users, needed, () => []).push(unit)

@@ -36,10 +36,10 @@ export class LeaderState {
 
   /**
    * The index of this term's no-op entry. Entries of earlier terms commit only through it, never by counting replicas
-   * (§2.9).
+   * (docs/rules/raft.md §2.9).
    */
   readonly #termStart: number
-  /** Membership changes are refused until this index is applied (etcd's `pendingConfIndex`; §5.1, §5.2). */
+  /** Membership changes are refused until this index is applied (etcd's `pendingConfIndex`). */
   #pendingChangeIndex: number
   #uncommittedBytes = 0
   /** The target of a leadership transfer. Proposals are refused while it is set. */
@@ -65,8 +65,8 @@ export class LeaderState {
   }
 
   /**
-   * Returns false if CheckQuorum fails: no majority was active for an election timeout, so the leader must step down
-   * (§2.6).
+   * Advances the leader's timers. Returns false if CheckQuorum fails: no majority was active for an election timeout,
+   * so the leader must step down (docs/rules/raft.md §2.6).
    */
   tick(): boolean {
     const { electionTicks, heartbeatTicks, checkQuorum } = this.#settings
@@ -154,7 +154,7 @@ export class LeaderState {
   }
 
   noteRejected({ from, previousIndex, hintIndex, hintTerm }: AppendRejected): void {
-    // Skip our entries with a term above the follower's hint, which cannot match (§3.6).
+    // Skip our entries with a term above the follower's hint, which cannot match (docs/rules/raft.md §3.6).
     const hint = hintTerm > 0 ? this.#log.lastOfTerm(hintIndex, hintTerm) : hintIndex
     this.#hear(from)?.rejectedAt(previousIndex, hint)
   }
@@ -171,7 +171,7 @@ export class LeaderState {
     peer.isPaused = true
   }
 
-  /** The leader counts toward the quorum only for entries that are durable on its own disk (§3.9). */
+  /** The leader counts toward the quorum only for entries that are durable on its own disk. */
   noteDurable(): void {
     const self = this.#members.get(this.#id)
     if (self !== undefined) self.match = this.#log.durable
@@ -229,7 +229,7 @@ export class LeaderState {
     this.#uncommittedBytes = Math.max(0, bytes)
   }
 
-  /** Proposes leaving an `autoLeave` joint configuration once it is applied and no transfer is in progress (§5.3). */
+  /** Proposes leaving an `autoLeave` joint configuration once it is applied and no transfer is in progress. */
   autoLeaveJoint(): void {
     const { configuration } = this.#members
     if (!isJoint(configuration) || !configuration.autoLeave) return
@@ -238,7 +238,7 @@ export class LeaderState {
     this.#pendingChangeIndex = this.#log.lastIndex
   }
 
-  // Transfer (§2.11)
+  // Leadership transfer (docs/rules/raft.md §2.11)
 
   transferTo(target: MemberId): void {
     const peer = this.#members.get(target)
@@ -261,7 +261,7 @@ export class LeaderState {
     this.#outbox.sendNow.push({ type: 'timeout-now', from: this.#id, to: member, term: this.#term })
   }
 
-  // Heartbeats and reads (§4)
+  // Heartbeats and ReadIndex (docs/rules/raft.md §4)
 
   #beginRound(): void {
     this.#replicate()
@@ -275,7 +275,7 @@ export class LeaderState {
         from: this.#id,
         to: member,
         term: this.#term,
-        // Capped at the follower's match index, because it may not have the later entries (§3.8).
+        // Capped at the follower's match index, because it may not have the later entries (docs/rules/raft.md §3.8).
         commit: Math.min(match, this.#log.committed),
         round: this.#round,
       })
@@ -297,7 +297,7 @@ export class LeaderState {
 
   /**
    * Queues a ReadIndex request. Only a heartbeat round that starts later proves that we were still leader when it
-   * arrived. The commit index is reliable only once an entry of this term is committed (§4.1, §4.3).
+   * arrived. The commit index is reliable only once an entry of this term is committed (docs/rules/raft.md §4.3).
    */
   queueRead(read: number, from: MemberId, tick: number): void {
     const index = this.#log.committed

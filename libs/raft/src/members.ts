@@ -57,7 +57,7 @@ export class ProgressTracker {
     this.#history = [{ index, configuration }, ...this.#history.filter((since) => since.index > index)]
   }
 
-  /** Members that stay keep their progress. */
+  /** Switches to a configuration. Existing members keep their `Progress`; new ones are probed from `lastIndex + 1`. */
   #use(configuration: Configuration, lastIndex: number): void {
     const before = this.#progress
     this.#configuration = configuration
@@ -79,12 +79,12 @@ export class ProgressTracker {
     return progress
   }
 
-  /** Returns undefined for a non-member. */
+  /** The replication progress of a member; undefined if it is not in the configuration. */
   get(member: MemberId): Progress | undefined {
     return this.#progress.get(member)
   }
 
-  /** Whether the member may vote, in one half of a joint configuration at least. */
+  /** Whether the member is a voter. In joint consensus, a voter of either configuration counts. */
   isVoter(member: MemberId): boolean {
     return this.#configuration.voters.includes(member) || this.#configuration.outgoing.includes(member)
   }

@@ -10,9 +10,7 @@ type InTerm = Between & { readonly term: number }
 /** The voter's commit index and its term, from which a candidate can learn that it missed a membership change. */
 type Committed = { readonly commit: number; readonly commitTerm: number }
 
-/**
- * Dissertation §3.4. With `isTransfer` the voter ignores its leader lease, because the leader requested the election.
- */
+/** The RequestVote RPC (dissertation §3.4). `isTransfer` (leadership transfer) overrides the leader lease. */
 export type RequestVote = InTerm & {
   readonly type: 'request-vote'
   readonly lastIndex: number
@@ -27,7 +25,7 @@ export type RequestPreVote = InTerm & {
   readonly lastIndex: number
   readonly lastTerm: number
 }
-/** If granted, `term` is the requested term; otherwise it is the voter's current term. */
+/** The reply to a pre-vote request. If granted, `term` is the requested term; otherwise the voter's own term. */
 export type PreVote = InTerm & Committed & { readonly type: 'pre-vote'; readonly isGranted: boolean }
 
 /** The AppendEntries RPC. Dissertation §3.5 */
@@ -40,7 +38,7 @@ export type AppendEntries = InTerm & {
 }
 /** The follower's log matches the leader's up to `index` and is durable. */
 export type AppendAccepted = InTerm & { readonly type: 'append-accepted'; readonly index: number }
-/** The sender has another entry, or none, at `previousIndex`; the logs may still agree at `hintIndex`. */
+/** Rejects an append: the follower's log does not match at `previousIndex`, but may match at `hintIndex`. */
 export type AppendRejected = InTerm & {
   readonly type: 'append-rejected'
   readonly previousIndex: number

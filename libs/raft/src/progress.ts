@@ -21,7 +21,7 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** No further append is sent until the follower responds. */
   isPaused = false
-  /** An append must be sent even without entries, to learn what the follower has. */
+  /** Forces the next append even if it has no entries, to find out where the follower's log matches. */
   isDue = false
   /** The highest commit index sent to the follower. */
   commitSent = 0
@@ -59,7 +59,7 @@ export class Progress {
   /**
    * Handles the follower's acknowledgement of all entries up to `index`.
    *
-   * @param firstIndex the first index of the leader's log; a follower that has reached it needs no snapshot (§6.5)
+   * @param firstIndex the first index of the leader's log; a follower that has reached it needs no snapshot
    * @returns whether `match` advanced
    */
   acceptedTo(index: number, firstIndex: number): boolean {
@@ -102,7 +102,7 @@ export class Progress {
 
   /**
    * Handles a rejected append: the follower has no matching entry at `previousIndex`, but may match at `hint`. Stale
-   * rejections are ignored (§3.7).
+   * rejections are ignored (docs/rules/raft.md §3.7).
    */
   rejectedAt(previousIndex: number, hint: number): void {
     const isStale = this.state === 'probe' ? previousIndex !== this.next - 1 : previousIndex <= this.match

@@ -95,7 +95,7 @@ export class RaftLog {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
 
-  /** The largest index up to `index` whose term is at most `term`: where two logs may still agree (§3.6). */
+  /** The largest index up to `index` whose term is at most `term`: where two logs may still agree. */
   lastOfTerm(index: number, term: number): number {
     let at = Math.min(index, this.lastIndex)
     while (at > this.#baseIndex && (this.termAt(at) ?? 0) > term) at -= 1
@@ -109,7 +109,7 @@ export class RaftLog {
 
   /**
    * Merges the leader's entries, which follow a matching entry. The log is truncated only on a term conflict, so a
-   * delayed shorter append cannot remove later entries (§3.5).
+   * delayed shorter append cannot remove later entries (docs/rules/raft.md §3.5).
    */
   merge(entries: readonly Entry[]): void {
     const first = entries.findIndex(({ index, term }) => this.termAt(index) !== term)
@@ -130,9 +130,7 @@ export class RaftLog {
     this.#forgetWritesFrom(start)
   }
 
-  /**
-   * After a truncation, a disk write that is still in progress must not mark the replacement entries as durable (§1.5).
-   */
+  /** After a truncation, a disk write that is still in progress must not mark the replacement entries as durable. */
   #forgetWritesFrom(start: number): void {
     this.#written = Math.min(this.#written, start - 1)
     this.#durable = Math.min(this.#durable, start - 1)

@@ -62,7 +62,7 @@ export type RaftStatus = {
   readonly firstIndex: number
   readonly lastIndex: number
   readonly configuration: Configuration
-  /** Messages that were dropped because they cannot be for this member. */
+  /** The number of messages that were dropped because they were addressed to another member, or had term 0. */
   readonly misdirected: number
   /** The leader's replication progress for each other member; empty on other members. */
   readonly peers: readonly {
@@ -120,7 +120,7 @@ export class Raft {
     this.#role = { kind: 'follower', leader: undefined, term: this.#term }
     this.#handedRole = this.#role
     // Start read IDs at a random value, so that a late answer to the previous process matches no read of this one
-    // (§4.4).
+    // (docs/rules/raft.md §4.4).
     this.#nextRead = Math.floor(random.next() * 2 ** 32) * 2 ** 20
     this.#restartElectionTimer()
   }
@@ -150,8 +150,8 @@ export class Raft {
   }
 
   /**
-   * A leader with a stalled disk must step down, or its heartbeats would block a new election (§3.17). A sole voter
-   * stays.
+   * Whether a write has been pending for an election timeout. The leader then steps down, or its heartbeats would block
+   * a new election (docs/rules/raft.md §3.17). A sole voter never does.
    */
   get #hasStalledDisk(): boolean {
     const since = this.#log.oldestWriteTick ?? this.#ticks
@@ -293,7 +293,7 @@ export class Raft {
 
   /**
    * The leader lease of CheckQuorum: a leader, or a follower that heard from one recently, ignores vote requests
-   * (§2.6).
+   * (docs/rules/raft.md §2.6).
    */
   get #hasLeaderLease(): boolean {
     const { checkQuorum, electionTicks } = this.#settings
@@ -303,7 +303,7 @@ export class Raft {
 
   /**
    * Replies to a message from an older term, so that its sender learns ours. Otherwise a member with a higher term
-   * could never rejoin (§2.5, §2.7).
+   * could never rejoin (docs/rules/raft.md §2.5, §2.7).
    */
   #answerOldTerm(message: MessageWithTerm): void {
     const { type, from } = message
@@ -367,7 +367,7 @@ export class Raft {
   /** Becomes a follower, in this term or a later one. */
   #becomeFollower(term: number, leader: MemberId | undefined): void {
     // A vote request does not reset the timer: a candidate with a stale log could otherwise delay elections forever
-    // (§2.4).
+    // (docs/rules/raft.md §2.4).
     if (leader !== undefined || this.#leadership !== undefined) this.#restartElectionTimer()
     this.#leadership?.failReads()
     this.#leadership = undefined
@@ -388,7 +388,7 @@ export class Raft {
     this.#role = { kind, leader, term: this.#term }
   }
 
-  /** Draws a new random timeout each time, so that split votes do not repeat (§2.1). */
+  /** Draws a new random timeout each time, so that split votes do not repeat (docs/rules/raft.md §2.1). */
   #restartElectionTimer(): void {
     const { electionTicks } = this.#settings
     this.#ticksWithoutLeader = 0
@@ -397,7 +397,7 @@ export class Raft {
 
   // Elections: the candidate
 
-  /** Whether this member may campaign (§2.2). */
+  /** Whether this member may start an election (docs/rules/raft.md §2.2). */
   get #canLead(): boolean {
     const log = this.#log
     return (
@@ -480,7 +480,7 @@ export class Raft {
 
   // Elections: the voter
 
-  /** At most one vote per term, and none if this term's leader is known (§2.4). */
+  /** At most one vote per term, and none if this term's leader is known (docs/rules/raft.md §2.4). */
   #mayVoteFor(candidate: MemberId): boolean {
     return this.#votedFor === candidate || (this.#votedFor === undefined && this.#role.leader === undefined)
   }
@@ -508,7 +508,7 @@ export class Raft {
 
   // The follower's side of log replication
 
-  /** Handles AppendEntries (§3.5, §3.6). */
+  /** Handles AppendEntries on a follower (docs/rules/raft.md §3.5, §3.6). */
   #handleAppendEntries({ from, previousIndex, previousTerm, entries, commit }: AppendEntries): void {
     const log = this.#log
     if (previousIndex < log.committed) {
@@ -540,11 +540,11 @@ export class Raft {
     this.#outbox.sendNow.push({ type: 'heartbeat-reply', from: this.id, to, term: this.#term, round })
   }
 
-  /** Handles InstallSnapshot (§6.6). */
+  /** Handles InstallSnapshot on a follower (docs/rules/raft.md §6.6). */
   #handleInstallSnapshot({ from, snapshot }: InstallSnapshot): void {
     const log = this.#log
     const { index, term } = snapshot
-    // Install one snapshot at a time; the leader retries afterwards (§6.8).
+    // Install one snapshot at a time; the leader retries afterwards (docs/rules/raft.md §6.8).
     if (this.#installing !== undefined) return
     if (log.termAt(index) === term) {
       log.commitTo(index)
@@ -657,7 +657,7 @@ export class Raft {
    */
   snapshotAt(index: number, data: Uint8Array): Snapshot {
     const term = this.#log.termAt(index)
-    // Use the configuration as of that entry, not the latest one (§6.7).
+    // Use the configuration as of that entry, not the latest one (docs/rules/raft.md §6.7).
     const configuration = this.#members.configurationAt(index)
     const isHeld = term !== undefined && configuration !== undefined && index <= this.#log.applied
     assert(isHeld, `entry ${index} is applied, and not compacted yet`)

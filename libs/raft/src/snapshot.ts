@@ -8,7 +8,7 @@ export type Snapshot = {
   readonly term: number
   /** The cluster's membership as of that entry. */
   readonly configuration: Configuration
-  /** The state itself, or the name by which a transport finds it: the core only passes it on. */
+  /** The serialized state, or a name by which the transport finds it. Raft does not interpret it. */
   readonly data: Uint8Array
 }
 

@@ -24,7 +24,7 @@ export function createClusterTime(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>) {
   }
   return {
     nowMs,
-    /** The latest time found in the log or a snapshot; 0: none. */
+    /** The latest timestamp seen in a log entry or a snapshot; 0 if there was none. */
     get loggedMs() {
       return loggedMs
     },

@@ -17,7 +17,7 @@ export const entryKind = {
 
 const entryKindNames = ['command', 'empty', 'configuration'] as const
 
-/** Raft's name for a stored kind. Undefined if a newer version wrote it. */
+/** Converts the log's numeric entry kind to Raft's `Entry['kind']`. Undefined for a code from a newer version. */
 export const decodeEntryKind = (kind: number): Entry['kind'] | undefined =>
   entryKindNames.find((name) => entryKind[name] === kind)
 
@@ -63,7 +63,7 @@ export type SnapshotMetadata = {
   /** The last entry that the snapshot contains. */
   readonly index: number
   readonly term: number
-  /** The cluster time when the snapshot was taken, in ms since 1970. Time never goes back before it. */
+  /** The cluster time of the snapshot, in ms since 1970. A member that restores it never uses an earlier time. */
   readonly timeMs: number
   /** The members as of that entry. If absent, the owner of the file is the only member. */
   readonly configuration?: Configuration | undefined

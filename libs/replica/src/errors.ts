@@ -52,7 +52,7 @@ const hints: Readonly<Record<ProposalFailure, string>> = {
   'not-encodable': 'nothing was written: check the command and its codec',
 }
 
-/** `replica/not-committed`, with the reason as a value. */
+/** The error `replica/not-committed`. `failure` holds the reason, so that callers need not parse the message. */
 export class NotCommitted extends ReplicaError {
   readonly failure: ProposalFailure
 
@@ -62,7 +62,7 @@ export class NotCommitted extends ReplicaError {
   }
 }
 
-/** The data directory lists members, and this one is not among them: it is a backup, or from another cluster. */
+/** The error for a data directory whose member list lacks this member: it is a backup, or from another cluster. */
 export const foreignDataDirectoryError = (self: string, others: readonly string[]): ReplicaError =>
   new ReplicaError(
     'replica/wrong-identity',
@@ -84,7 +84,7 @@ const lostLog = (memberId: string, directory: string): ReplicaError =>
     },
   )
 
-/** After a forced new cluster, this member may hold committed writes that the other members lack. */
+/** The hint is to keep the data: after `--force-new-cluster` elsewhere, it may hold writes that the cluster lacks. */
 const refusedAsRemoved = (): ReplicaError =>
   new ReplicaError('replica/removed', 'this member has been removed from its cluster, according to its peers', {
     hint: 'keep its data directory until you have checked that the cluster has all data; it can join again as a new member, with an empty one',
@@ -99,7 +99,7 @@ const refounded = (memberId: string, directory: string): ReplicaError =>
     },
   )
 
-/** The error with which a member shuts down when its peers reject it: removed, log lost, or in a duplicate cluster. */
+/** The fatal error of a member that its peers reject as removed, as having lost its log, or as a duplicate cluster. */
 export function rejectedByPeersError(why: MemberRejectionReason, memberId: string, directory: string): ReplicaError {
   if (why === 'removed') return refusedAsRemoved()
   return why === 'lost-log' ? lostLog(memberId, directory) : refounded(memberId, directory)

@@ -15,8 +15,8 @@ export type ForceNewClusterMarker = {
 }
 
 /**
- * Returns the marker of the log that `owner` identifies. `rm -r DIRECTORY/*` leaves the file behind, and a backup that is
- * then restored there must ignore it. Use it only while the log is open, which locks the directory.
+ * Returns the `--force-new-cluster` marker file of the log `owner`. It names its owner, because it survives `rm -r
+ * DIRECTORY/*` and a restored backup must ignore it. Use it only while the open log locks the directory.
  */
 export const createForceNewClusterMarker =
   (directory: string, disk: Disk = createNodeDisk()) =>
@@ -32,7 +32,7 @@ export const createForceNewClusterMarker =
         file.close()
       }
     }
-    // A file that a crash or a full disk has cut short counts as set: forcing twice is the worse mistake.
+    // A marker truncated by a crash or a full disk counts as set: forcing a new cluster twice is the greater risk.
     const isOwn = (file: DiskFile): boolean => {
       const stored = Buffer.alloc(content.length)
       const length = file.read(stored, 0)

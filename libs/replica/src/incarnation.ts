@@ -1,8 +1,8 @@
 /**
- * Cluster and member IDs are derived from settings, so members with empty disks can found a second cluster with the same
- * IDs. The incarnation tells the two apart. It is taken from the first command in the log, whose origin is random, so
- * all members agree on it without an entry of its own. A forced new cluster begins another history too, so it forks
- * the incarnation.
+ * Cluster and member IDs are derived from settings, so members with empty disks can bootstrap a second cluster with the
+ * same IDs. The incarnation is a unique ID that tells the two apart. It is built from the time and the random proposer
+ * ID of the log's first command, so all members agree on it without an extra entry. `--force-new-cluster` also starts a
+ * separate history, so it adds a suffix to the incarnation.
  */
 
 import { randomBytes } from 'node:crypto'

@@ -42,7 +42,7 @@ export type MemberChangeRequest = {
   readonly checkedIndex?: number
   /** The cluster time of the request. */
   readonly timeMs?: number
-  /** As in `MembershipChangeOptions`. */
+  /** Removes the member even if the remaining reachable voters would have no quorum. */
   readonly isForced?: boolean | undefined
 }
 
@@ -51,13 +51,13 @@ const usualEffects = { add: 'add-learner', update: 'update', remove: 'remove', f
 const effectOf = (change: LoggedMembershipChange) =>
   change.kind === 'add' && change.votesAtOnce === true ? 'add-voter' : usualEffects[change.kind]
 
-/** Converts a request into Raft's form. The request travels as its context. */
+/** Converts a membership request into a Raft ConfChange, with the request as JSON in its `context` field. */
 export const toConfigurationChange = (ticketed: MemberChangeRequest): ConfigurationChange => ({
   changes: [{ kind: effectOf(ticketed.change), member: ticketed.change.id }],
   context: JSON.stringify(ticketed),
 })
 
-/** The request behind a change. Undefined if the leader made the change itself, as when it promotes a learner. */
+/** Parses the request from a ConfChange's `context`. Undefined for the leader's own changes (learner promotion). */
 export const decodeChangeRequest = ({ context }: ConfigurationChange): MemberChangeRequest | undefined =>
   context === undefined ? undefined : JSON.parse(context)
 
@@ -67,10 +67,10 @@ export const decodeMembershipChange = (data: Uint8Array): LoggedMembershipChange
 
 /** The list of members and their addresses. It is part of the replicated state: the machine's snapshots must contain it. */
 export interface MembershipStore {
-  /** Applies entry 1. `founders` is empty for a one-member cluster. */
+  /** Stores the initial members from the bootstrap entry (index 1). `founders` is empty for a one-member cluster. */
   found(founders: readonly InitialMember[]): void
-  /** Applies the entry at `index`. */
+  /** Updates the member list with the membership change that was committed at `index`. */
   change(change: LoggedMembershipChange, index: number): void
-  /** The list as of the last applied entry. */
+  /** Returns the current and removed members as of the last applied entry. */
   read(clusterId: string): Pick<MembershipView, 'members' | 'removed' | 'rendered' | 'headers'>
 }

@@ -31,7 +31,7 @@ export type ChangeRefusalReason =
   | 'too-few-started'
   | 'too-few-answer'
 
-/** `replica/quorum-at-risk` or `replica/invalid-member`, with the reason as a value. Nothing was changed. */
+/** A refused membership change (`replica/quorum-at-risk` or `replica/invalid-member`). `reason` names the rule. */
 export class MemberChangeError extends ReplicaError {
   readonly reason: ChangeRefusalReason
 
@@ -85,7 +85,7 @@ function checkPeerUrls(change: MembershipChange, { members }: MembershipState): 
   return new MemberChangeError('url-exists', change, `member ${owner.id} has the same peer URL`, hint)
 }
 
-/** As in etcd, a single member may always add a second one (docs/rules/etcd-v2.md §5.2). */
+/** Checks that the started members keep a quorum. A sole member may always add a second one, as in etcd. */
 function checkStarted(change: MembershipChange, { members }: MembershipState): MemberChangeError | undefined {
   const others = members.filter(({ id }) => id !== change.id)
   const isAddition = change.kind === 'add'

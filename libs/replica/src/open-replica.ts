@@ -55,7 +55,7 @@ export type OpenReplicaOptions<Command, Outcome> = ClusterSettings & {
   readonly onApplied?: ((index: number) => void) | undefined
   /** Called when the leader changes; `leaderId` is undefined during an election. The first leader is in `status`. */
   readonly onLeaderChange?: ((leaderId: string | undefined) => void) | undefined
-  /** Called once when this member was removed, or its disk or its state machine has failed. Close it then. */
+  /** Called once when this member was removed, or its disk or state machine has failed. The caller should `close`. */
   readonly onFatal?: ((error: Error) => void) | undefined
 }
 
@@ -72,9 +72,9 @@ export interface Replica<Command, Outcome> extends AsyncDisposable {
    */
   readonly catchUp: () => Promise<void>
   readonly status: ReplicaStatus
-  /** As of the last applied entry, in the order of their ids. */
+  /** The cluster's members as of the last applied entry, sorted by ID. */
   readonly members: readonly Member[]
-  /** Adds a learner. Start it with `joins`; it becomes a voter when it has caught up. */
+  /** Adds a member as a learner. Start its process with the `joins` option; it is promoted once it has caught up. */
   readonly addMember: (member: Pick<Member, 'id' | 'url'>) => Promise<void>
   /** Removes a member permanently. Rejects with `replica/quorum-at-risk` if that would cost the majority. */
   readonly removeMember: (id: string, options?: MembershipChangeOptions) => Promise<void>

@@ -1,6 +1,4 @@
-/**
- * A member's current problems. Each is logged when it begins and when it ends, and is shown in the status in between.
- */
+/** Tracks a member's health problems. Each is logged when it begins and ends, and is in the status meanwhile. */
 import type { Logger } from '@cluster/prelude'
 
 /** Problem texts by topic. A text is a short title, a colon, and the details. */
@@ -52,10 +50,10 @@ export const noClusterTimeProblem: ProblemsByTopic = {
 }
 
 /**
- * Reports a cluster time that the majority's clocks contradict, or else a wrong clock of this machine. Differences below
+ * Warns if the cluster time differs from the majority's wall clocks, or else from this machine's. Differences below
  * half a minute are ignored.
  *
- * @param skews the wall clocks minus the cluster time
+ * @param skews this member's and the majority's wall clock, each minus the cluster time
  * @param offsetMs the skew that the last clock reset has recorded
  */
 export function findClockSkewProblems(

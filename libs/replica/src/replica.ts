@@ -44,7 +44,7 @@ export type ReplicaStatus = {
   readonly followers: Readonly<Record<string, FollowerMetrics>>
 }
 
-/** Gets undefined if the read may proceed. */
+/** Receives the result of a ReadIndex request: undefined if the read may be served, or else why it failed. */
 export type ReadIndexCallback = (failure: ProposalFailure | undefined) => void
 
 /**
@@ -70,9 +70,9 @@ export interface ReplicaPort<Command, Outcome> {
    * that a jump of the wall clock neither extends nor shortens them.
    */
   nowMs(): number
-  /** Add it to a cluster time to get a calendar time. It is 0 until an operator has reset the clock. */
+  /** The offset to add to a cluster time to get a calendar time. It is 0 until an operator has reset the clock. */
   clockOffsetMs(): number
-  /** The `clockOffsetMs` that matches the wall clocks of a majority. Undefined if too few voters answer, or agree. */
+  /** The `clockOffsetMs` that would match a majority's wall clocks. Undefined if too few report, or they disagree. */
   majorityClockOffsetMs(): number | undefined
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
   propose(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void
@@ -82,7 +82,7 @@ export interface ReplicaPort<Command, Outcome> {
    */
   readIndex(settle: ReadIndexCallback): void
   /**
-   * Adds or removes a member, or changes its peer URLs. Resolves when that is in force here.
+   * Adds or removes a member, or changes its peer URLs. Resolves when this member has applied the change.
    *
    * @throws NotCommitted, MemberChangeError
    */

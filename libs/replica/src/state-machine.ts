@@ -1,6 +1,6 @@
 /** The interfaces that an application implements: the replicated state, and the encoding of commands. */
 
-/** The position and time of a command. They are the same on all members. */
+/** A command's log index and timestamp, which are the same on all members. */
 export type CommandIndexAndTime = {
   readonly index: number
   /** The cluster's time when the command was proposed, in ms since 1970. Use it instead of a clock. */
@@ -24,7 +24,7 @@ export interface StateMachine<Command, Outcome> {
    * anything: a damaged file throws while it is read. A part of more than 16 MiB comes in pieces.
    */
   restore(parts: AsyncIterable<Uint8Array>): Promise<void>
-  /** Whether a command is refused while the disk is full. Default: all are. */
+  /** Whether a command needs disk space, and so is refused while the disk is full. Default: true for all commands. */
   takesRoom?(command: Command): boolean
   /** If set, members compare hashes of their state, and a member that differs from the majority shuts down. */
   readonly content?: HashableState | undefined
@@ -32,7 +32,7 @@ export interface StateMachine<Command, Outcome> {
   readonly deadlines?: ExpiryHooks<Command> | undefined
 }
 
-/** The state as bytes that are the same on all members. */
+/** A deterministic encoding of the state, which members hash and compare to detect divergence. */
 export type HashableState = {
   /** Increase it when the encoding changes. Only members with the same version are compared. */
   readonly version: number
@@ -40,7 +40,7 @@ export type HashableState = {
   readonly parts: () => Iterable<Uint8Array>
 }
 
-/** When a deadline has passed, the leader proposes a command; at most twice a second. */
+/** Hooks for TTL expiry: once a deadline has passed, the leader proposes `commandAt`, at most twice a second. */
 export type ExpiryHooks<Command> = {
   /** The earliest deadline in cluster time, if there is one. */
   readonly nextMs: () => number | undefined
@@ -59,6 +59,6 @@ export type ZeroCopyCommandCodec<Command> = {
   readonly encode: (command: Command, bytes: Uint8Array, offset: number) => number
   /** `bytes` is valid only until the command has been applied. */
   readonly decode: (bytes: Uint8Array) => Command
-  /** The memory that a pending command holds. Must not throw. */
+  /** A command's size in memory, in bytes, which counts toward the limit for pending proposals. Must not throw. */
   readonly heldBytesOf: (command: Command) => number
 }

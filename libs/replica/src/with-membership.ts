@@ -19,7 +19,7 @@ export type Member = {
   readonly id: string
   /** The member's peer URL. */
   readonly url: string
-  /** False: it was added, and has not run yet. */
+  /** False for a member that was added to the cluster but has never run. */
   readonly hasStarted: boolean
 }
 
@@ -44,7 +44,7 @@ const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 export const jsonCodec = {
   encode: (value: unknown): Uint8Array => {
     const text: string | undefined = JSON.stringify(value)
-    // Such a command could not be decoded, and would end every member that applies it.
+    // `undefined` and functions have no JSON form; such a command would crash every member that decodes it.
     if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
     return utf8.encode.encode(text)
   },

@@ -2,9 +2,8 @@
 import type { ClusterState, EngineTask } from './model.ts'
 
 /**
- * The state after the tasks: a unit is unscheduled only if it still is on that machine, and scheduled only if it is
- * on none, as the conditional writes of the engine are. Tasks on units that the state does not have act on
- * `orphanTargets`.
+ * Returns the state after the tasks. As with the engine's conditional writes, a unit is unscheduled only if it is still
+ * on that machine, and scheduled only if it has none. A task for an unknown unit changes `orphanTargets`.
  */
 export function applyTasks(state: ClusterState, tasks: readonly EngineTask[]): ClusterState {
   const placed = state.units.flatMap(({ name, machine }) => (machine === undefined ? [] : [[name, machine] as const]))

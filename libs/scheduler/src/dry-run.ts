@@ -89,7 +89,7 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
 /** Puts a unit back on its previous machine, in the model's copy of the registry and in the plan under construction. */
 function restore(model: ClusterModel, entry: UnitEntry, machine: string | undefined): void {
   if (entry.storedMachine === machine) return
-  // A unit whose stored machine is lost counts as pending.
+  // If the previous machine is lost, the unit stays assigned to it in the registry copy, but is pending in the plan.
   const isThere =
     machine !== undefined &&
     (entry.isGlobal || model.machines.byId(machine) !== undefined || model.stored.mayBeAlive(machine))

@@ -1,7 +1,7 @@
 /**
- * Which machine should run which unit, and what must a machine do about it? Pure functions from a picture of the
+ * Decides which machine runs which unit, and what each agent must do about it. Pure functions from a snapshot of the
  * cluster to a list of tasks. Begin with `planCluster(state)` and `explain(state, 'web@3.service')`; `createPlanner`
- * holds a cluster and plans one change after the other.
+ * keeps a model of the cluster and plans incrementally after each change.
  * @packageDocumentation
  */
 

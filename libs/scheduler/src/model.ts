@@ -23,9 +23,9 @@ export type Machine = {
 /** A unit as the registry has it. */
 export type Unit = {
   readonly name: string
-  /** Absent: the key is missing in the registry (docs/rules/fleet.md trap 7). Policies differ in what that means. */
+  /** Absent if the registry lacks the key (docs/rules/fleet.md trap 7); see `Policy.missingTargetState`. */
   readonly targetState?: TargetState | undefined
-  /** The stored value, if it is no valid target state (trap 6). `targetState` is absent then. */
+  /** The stored value if it is not a valid target state (docs/rules/fleet.md trap 6). `targetState` is absent then. */
   readonly unknownTargetState?: string | undefined
   /** fleet's hash of the text (`hashOptions` of @cluster/unit-file). Agents load a unit again when it changes. */
   readonly hash: string
@@ -39,11 +39,11 @@ export type ClusterState = {
   /** The machines that are alive. */
   readonly machines: readonly Machine[]
   readonly units: readonly Unit[]
-  /** Target keys whose unit does not exist. */
+  /** Placements left in the registry (`target` keys) for units that do not exist. */
   readonly orphanTargets?: readonly Placement[] | undefined
   /**
    * IDs of machines that are not registered but may be alive: less than one agent TTL has passed since the leader was
-   * elected or the store came back (trap 5).
+   * elected or the store came back (docs/rules/fleet.md trap 5).
    */
   readonly unconfirmedMachines?: readonly string[] | undefined
 }
@@ -51,7 +51,7 @@ export type ClusterState = {
 /** A unit and the machine it is on. */
 export type Placement = { readonly unit: string; readonly machine: string }
 
-/** One write of the engine, with the reason that it logs. */
+/** One change of placement that the engine writes to the registry, with the reason that it logs. */
 export type EngineTask = {
   readonly kind: 'schedule' | 'unschedule'
   readonly unit: string
@@ -62,13 +62,13 @@ export type EngineTask = {
 /** The state that the agent has brought a unit to. systemd's own state may differ. */
 export type AgentUnitState = 'inactive' | 'loaded' | 'launched'
 
-/** A unit as this machine should have it. */
+/** The desired state of a unit on the agent's machine. */
 export type TargetUnit = Pick<Unit, 'name' | 'targetState' | 'unknownTargetState' | 'hash'> & {
   /** The service has already run to its end, so a new machine loads it but does not start it. */
   readonly hasEnded?: boolean | undefined
 }
 
-/** A unit as this machine has it. */
+/** The actual state of a unit on the agent's machine. */
 export type CurrentUnit = {
   readonly name: string
   readonly state: AgentUnitState
@@ -90,7 +90,7 @@ export type ClusterChange =
    * `Planner.unitByName` returns it with its current one. A new unit takes over an orphaned target of the same name.
    */
   | { readonly kind: 'put-unit'; readonly unit: Unit }
-  /** Removes the unit and its target. */
+  /** Removes the unit and its placement. */
   | { readonly kind: 'remove-unit'; readonly unit: string }
   /** Adds a machine, or replaces its metadata or cordon. */
   | { readonly kind: 'put-machine'; readonly machine: Machine }

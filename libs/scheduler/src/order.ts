@@ -1,4 +1,4 @@
-/** One order for names and IDs everywhere: by UTF-8 bytes, as Go compares strings. */
+/** The sort order of all names and IDs in the scheduler: by UTF-8 bytes, as Go compares strings. */
 
 /** A comparator for `Array.prototype.sort` that orders strings by their UTF-8 bytes. */
 export function compareText(one: string, other: string): number {

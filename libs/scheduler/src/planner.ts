@@ -20,8 +20,8 @@ export type Planner = {
   /**
    * Applies a change and returns the new tasks. The planner assumes that all tasks that it returns are carried out.
    *
-   * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. A new glob also visits each
-   * name that it matches, and a global unit each machine.
+   * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. Adding a glob also costs a
+   * step per unit that it matches, and adding a global unit a step per machine.
    */
   readonly apply: (change: ClusterChange) => ReplanResult
   /** Like `apply` for several changes, with one plan after the last of them. */
@@ -36,7 +36,7 @@ export type Planner = {
   readonly placeOf: (name: string) => string | undefined
   /** Number of units on a live machine, including global ones; `undefined` for any other ID. */
   readonly loadOf: (machine: string) => number | undefined
-  /** The verdict on a unit for every machine, in ID order. Empty if there is no such unit. */
+  /** For each machine in ID order, whether it can run the unit, and why not. Empty if there is no such unit. */
   readonly ableToRun: (name: string) => readonly MachineVerdict[]
   readonly policy: Policy
   /** The live machines, in ID order. */

@@ -6,18 +6,18 @@
 
 export type Policy = {
   /**
-   * Trap 1: the agent's own machine has no record in the registry. `keep-units`: nothing is done until it is
-   * registered again. `unload-units`: no scheduled unit belongs here, all of them are unloaded.
+   * What an agent does if its own machine is missing from the registry (docs/rules/fleet.md trap 1). `keep-units`:
+   * nothing, until the machine is registered again. `unload-units`: it unloads all scheduled units.
    */
   readonly unknownOwnMachine: 'keep-units' | 'unload-units'
   /**
-   * Trap 5: units on a machine of `ClusterState.unconfirmedMachines`. `keep-units`: they keep their place until the
-   * loss is confirmed. `move-units`: a machine that is not listed is gone.
+   * How units on a machine in `ClusterState.unconfirmedMachines` are treated (docs/rules/fleet.md trap 5).
+   * `keep-units`: they stay until the machine's loss is confirmed. `move-units`: they are rescheduled at once.
    */
   readonly unconfirmedLoss: 'keep-units' | 'move-units'
   /**
-   * Trap 5: how long a leader waits after taking the lease, and after the store was away, before a missing machine
-   * counts as lost. Planners have no clock; the service that observes the cluster reads this.
+   * How long the engine waits after it takes the lease, or after a store outage, before a missing machine counts as
+   * lost (docs/rules/fleet.md trap 5). Planners have no clock, so only the service that observes the cluster uses this.
    */
   readonly lossGrace: 'one-ttl' | 'none'
   /**
@@ -29,23 +29,23 @@ export type Policy = {
   /** How an invalid stored target state is treated. `wanted`: the unit is scheduled (docs/rules/fleet.md trap 6). */
   readonly unknownTargetState: 'inactive' | 'wanted'
   /**
-   * Trap 7: the unit has no target state. `wanted`: the engine schedules it, and the agent loads it but never starts
-   * it.
+   * How a unit without a target state is treated (docs/rules/fleet.md trap 7). `wanted`: the engine schedules it, and
+   * the agent loads it but never starts it.
    */
   readonly missingTargetState: 'inactive' | 'wanted'
-  /** Trap 8: whether a global unit that should not run counts as load and as conflict, in engine and agent. */
+  /** Whether an inactive global unit counts for machine load and `Conflicts=` (docs/rules/fleet.md trap 8). */
   readonly inactiveGlobals: 'ignored' | 'counted'
   /**
-   * Trap 9: two units in a Replaces relation on one machine. `replaced-unit-if-it-fits`: the replaced unit moves, with
-   * the units that follow it, to a machine that fits; without one it stays. `whichever-is-found`: the other one of
-   * the unit visited first is put on the least loaded machine unchecked, or unscheduled if there is no other machine.
+   * Which of two units on a machine moves for `Replaces=` (docs/rules/fleet.md trap 9). `replaced-unit-if-it-fits`:
+   * the replaced one, with its `MachineOf=` dependents, if another machine fits. `whichever-is-found`: the one visited
+   * second goes to the least loaded other machine without any check, or is unscheduled if there is none.
    */
   readonly replacement: 'replaced-unit-if-it-fits' | 'whichever-is-found'
   /**
-   * Trap 10: which unit stays when two on one machine conflict. `scheduled-first`: engine and agent both prefer
-   * scheduled units to global ones, then the smaller name; inactive units do not count. `each-its-own`: the engine
-   * unschedules the unit that it visits first, and the agent refuses the larger name, global or not; inactive units
-   * count.
+   * Which unit stays when two on one machine conflict (docs/rules/fleet.md trap 10). `scheduled-first`: engine and
+   * agent both prefer scheduled units to global ones, then the smaller name; inactive units do not count.
+   * `each-its-own`: the engine unschedules the unit that it visits first, and the agent refuses the larger name, global
+   * or not; inactive units count.
    */
   readonly conflicts: 'scheduled-first' | 'each-its-own'
   /**
@@ -54,13 +54,13 @@ export type Policy = {
    * stay stopped.
    */
   readonly changedText: 'restarted' | 'unloaded-first'
-  /** Traps 40 and 9: whether a plan goes on until nothing is left to do, or is one pass of fleet's engine. */
+  /** Whether planning repeats until it converges, or makes one pass as in fleet (docs/rules/fleet.md traps 9, 40). */
   readonly rounds: 'until-settled' | 'one'
-  /** Trap 58: target keys of global units and of units that do not exist. */
+  /** Whether the engine deletes leftover placements of global and of missing units (docs/rules/fleet.md trap 58). */
   readonly staleTargets: 'cleared' | 'kept'
 }
 
-/** Decides exactly as fleet 1.0 was recorded to decide, visiting in name order. */
+/** The policy that reproduces the recorded decisions of fleet 1.0, with units visited in name order. */
 export const fleetPolicy: Policy = {
   unknownOwnMachine: 'unload-units',
   unconfirmedLoss: 'move-units',
@@ -76,7 +76,7 @@ export const fleetPolicy: Policy = {
   staleTargets: 'kept',
 }
 
-/** The policy that fleetd uses, with every trap fixed. Planning the result of a plan gives no further tasks. */
+/** The policy that fleetd uses, with all these fleet 1.0 bugs fixed. Replanning a plan's result gives no tasks. */
 export const defaultPolicy: Policy = {
   unknownOwnMachine: 'keep-units',
   unconfirmedLoss: 'keep-units',

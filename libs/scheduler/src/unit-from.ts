@@ -1,4 +1,4 @@
-/** Units for planning: from the text of a file, or from data. */
+/** Builds the scheduler's `Unit` values, from the text of a unit file or from requirements given as data. */
 import { checkUnitName, parseFleetName, readUnit, type UnitParserDialect } from '@cluster/unit-file'
 import { SchedulerError } from './errors.ts'
 import type { TargetState, Unit } from './model.ts'
@@ -44,7 +44,7 @@ export type UnitRequirementsSpec = {
   readonly metadata?: Readonly<Record<string, string | readonly string[]>> | undefined
   /** Globs of units that must not be on the same machine. */
   readonly conflicts?: readonly string[] | undefined
-  /** Globs of units that this one pushes to another machine. */
+  /** Globs of units that this one evicts from its machine, as in `Replaces=`. */
   readonly replaces?: readonly string[] | undefined
   /** Whether it runs on every machine that has the metadata. */
   readonly global?: boolean | undefined

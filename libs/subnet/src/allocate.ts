@@ -1,6 +1,6 @@
 /**
  * Subnet allocation as a state machine: each step names a store operation, and its result selects the next step. It
- * does no I/O, so the daemon, the recorded cases and the simulation run the same code.
+ * does no I/O, so the daemon, the test vectors and the simulation run the same code.
  *
  * The steps are: list; adopt or create; list again after a create; then delete this machine's obsolete leases. The
  * second list is needed because overlapping subnets of different lengths have different keys, so both creates can
@@ -58,9 +58,9 @@ export const flannelV09AllocationPolicy: AllocationPolicy = {
 
 /** The next operation for the caller to perform, or the final result. */
 export type AllocationStep<Listed extends ListedLease = ListedLease> =
-  /** Read all leases at one revision. Answer: `listed`. */
+  /** Read all leases at one revision. The caller reports the result as `listed`. */
   | { readonly kind: 'list' }
-  /** Delete this key if it is as it was listed. Answer: `done` or `conflict`. */
+  /** Delete this lease if its key is unchanged since the listing. The caller reports `done` or `conflict`. */
   | { readonly kind: 'delete'; readonly lease: Listed; readonly reason: string }
   /** Write this machine's lease if its key is unchanged since the listing. Without `ttlSeconds` it never expires. */
   | {
@@ -69,9 +69,9 @@ export type AllocationStep<Listed extends ListedLease = ListedLease> =
       readonly ttlSeconds?: number | undefined
       readonly reason: string
     }
-  /** Write our attributes to this key if it does not exist. Answer: `done` or `conflict`. */
+  /** Write this machine's lease to this key if the key does not exist. The caller reports `done` or `conflict`. */
   | (SubnetCandidate & { readonly kind: 'create'; readonly ttlSeconds: number; readonly reason: string })
-  /** Wait for this time. Answer: `done`. */
+  /** Back off for `delayMs` before the next attempt. The caller then reports `done`. */
   | { readonly kind: 'pause'; readonly delayMs: number; readonly reason: string }
   /** Final: this machine has the subnet. */
   | {
@@ -91,7 +91,7 @@ type Acquired = Extract<AllocationStep, { readonly kind: 'acquired' }>
 export type AllocationStepResult<Listed extends ListedLease = ListedLease> =
   | { readonly kind: 'listed'; readonly listing: LeaseListing<Listed> }
   | { readonly kind: 'done' }
-  /** The condition did not hold, nothing was written. `isGone`: the key does not exist. */
+  /** The compare-and-swap failed, so nothing was written. `isGone`: the key does not exist. */
   | { readonly kind: 'conflict'; readonly isGone?: boolean | undefined }
   /** The outcome of the write is unknown; `text` says why. */
   | { readonly kind: 'no-answer'; readonly text: string }
@@ -103,7 +103,7 @@ export type AllocationState<Listed extends ListedLease = ListedLease> = {
   readonly policy: AllocationPolicy
   /** The allocation steps (store operations) that follow if the current `step` succeeds. */
   readonly following: readonly AllocationStep<Listed>[]
-  /** Deletions of obsolete leases, deferred until there is a new one. */
+  /** Deletions of this machine's obsolete leases, deferred until it has acquired a new lease. */
   readonly obsolete: readonly AllocationStep<Listed>[]
   /** The lease just created. The next listing of leases must confirm that no older lease overlaps it. */
   readonly unconfirmed?: Acquired
@@ -140,7 +140,7 @@ export function continueAllocation<Listed extends ListedLease>(
         : confirm(allocation, unconfirmed, listing, random),
     )
     .with({ step: { kind: 'delete' }, answer: { kind: 'conflict' } }, ({ step: { lease }, answer: { isGone } }) => {
-      // A lease key that is already gone counts as deleted. With a new lease, an undeleted old one does not matter.
+      // A key that is already gone counts as deleted. If deletions come last, a failed one is harmless, so go on.
       if (isGone === true || !policy.deletesFirst) return follow(allocation)
       return again(allocation, `${lease.key} changed before it was deleted`, random)
     })

@@ -109,8 +109,8 @@ export function podmanCreateArguments(
 
 /**
  * Renders /etc/containers/networks/podman.json, which replaces podman's default network so that containers need no
- * `--network`. podman manages it, so ports are published. It also masquerades, so other machines see this machine's
- * address.
+ * `--network`. podman manages that network, so it can publish ports. podman also masquerades, so other machines see
+ * this machine's address instead of the container's.
  */
 export function renderPodmanDefaultNetwork({ subnet, ipv6Subnet, mtu }: SubnetEnv): string {
   const network = {
@@ -154,7 +154,7 @@ export function renderNspawnFiles(
   const sections = [
     ['Match', `Name=${bridge}`],
     ['Network', ...network],
-    // Option 26 is the MTU: containers would send packets of 1500 bytes otherwise.
+    // DHCP option 26 is the MTU: containers would send packets of 1500 bytes otherwise.
     ...(subnet === undefined ? [] : [['DHCPServer', `SendOption=26:uint16:${mtu}`]]),
     ...(ipv6Subnet === undefined ? [] : [['IPv6Prefix', `Prefix=${formatNet6(ipv6Subnet)}`]]),
   ]

@@ -1,6 +1,6 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** The errors that end an allocation in a store. */
+/** The reasons why acquiring a subnet lease in the store can fail. */
 export type AllocationErrorCode =
   /** Every subnet of the network, or between SubnetMin and SubnetMax, is taken. */
   | 'subnet/out-of-subnets'

@@ -8,7 +8,7 @@ import type { NetworkConfig } from './network-config.ts'
 /** At most this many free subnets are candidates, lowest first, so that leases stay dense at the low end. */
 export const subnetCandidatesMax = 100
 
-/** A subnet and its key in the store. They differ only if SubnetMin is not aligned, which only flannel 0.9 allows. */
+/** A free subnet and its lease key. The key has host bits only if SubnetMin is unaligned, which flannel 0.9 allows. */
 export type SubnetCandidate = { readonly subnet: Subnet; readonly key: string }
 
 /**

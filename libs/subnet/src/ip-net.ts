@@ -119,7 +119,7 @@ function parseGroups(text: string): Ip6 | undefined {
   return toIp6(all.reduce((value, group) => (value << 16n) | BigInt(`0x${group}`), 0n))
 }
 
-/** The shortest text of RFC 5952; IPv4-mapped addresses with a dotted tail. */
+/** Formats an IPv6 address in the canonical form of RFC 5952. An IPv4-mapped address ends in dotted decimal. */
 export function formatIp6(ip: Ip6): string {
   if (ip >> 32n === 0xffffn) return `::ffff:${formatIp4(toIp4(Number(BigInt.asUintN(32, ip))))}`
   const groups = Array.from({ length: 8 }, (_, index) => BigInt.asUintN(16, ip >> BigInt(16 * (7 - index))))
@@ -129,14 +129,14 @@ export function formatIp6(ip: Ip6): string {
   return (longest === undefined ? text : text.replace(longest, '::')).replace(/^:(?!:)|(?<!:):$/g, '')
 }
 
-/** `10.5.34.0/24` as a network; host bits are dropped, `10.5.34.1/24` is the same network. */
+/** Parses an IPv4 CIDR; `undefined` if invalid. Host bits are dropped: `10.5.34.1/24` gives `10.5.34.0/24`. */
 export function parseNet4(text: string): Net4 | undefined {
   const { address, length } = splitNet(text, 32)
   const ip = parseDotted(address)
   return ip === undefined || length === undefined ? undefined : toNet4(ip, length)
 }
 
-/** `fc00::/48` as a network; host bits are dropped. */
+/** Parses an IPv6 CIDR such as `fc00::/48`; `undefined` if invalid. Host bits are dropped. */
 export function parseNet6(text: string): Net6 | undefined {
   const { address, length } = splitNet(text, 128)
   const ip = parseIp6(address)

@@ -32,7 +32,7 @@ export type LeaseAttributes = {
   /** The owner's public address, which also identifies the machine. */
   readonly publicIp: Ip4
   readonly publicIpv6?: Ip6 | undefined
-  /** `vxlan`, `host-gw`, …; empty for udp and alloc, which write none. */
+  /** `vxlan`, `host-gw`, …; empty for the udp and alloc backends, whose leases have no `BackendType`. */
   readonly backendType: string
   /** Backend-specific data, such as the MAC address of the vxlan device. */
   readonly backendData?: JsonValue | undefined
@@ -43,7 +43,7 @@ export type LeaseAttributes = {
 export type Lease = {
   readonly subnet: Subnet
   readonly attributes: LeaseAttributes
-  /** Seconds left when it was read; absent: a reservation, which does not end by itself. */
+  /** The remaining TTL when the lease was read; absent for a reservation (a lease that never expires). */
   readonly ttlSeconds?: number | undefined
 }
 
@@ -116,7 +116,7 @@ export function parseLeaseAttributes(text: string): LeaseAttributes | undefined 
   return plainAttributes(text, value) ?? spelledAttributes(text)
 }
 
-/** Parses a lease value ten times as fast if it has exact field names, no duplicates or escapes; else `undefined`. */
+/** Fast path (10×) for a lease value with exact field names and no duplicates or escapes; otherwise `undefined`. */
 function plainAttributes(text: string, value: JsonObject): LeaseAttributes | undefined {
   const names = Object.keys(value)
   if (text.includes('\\') || names.some((name) => !isPlainName(text, name))) return undefined
@@ -144,7 +144,7 @@ function withMember(
   name: (typeof members)[number],
   text: string,
 ): LeaseAttributes | undefined {
-  // Addresses are taken from the text between the quotes, escapes not decoded.
+  // As in the original flannel, an address is the raw text between the quotes: JSON escapes are not decoded.
   if (name === 'PublicIP') {
     const publicIp = parseIp4(stripQuotes(text))
     return publicIp === undefined ? undefined : { ...attributes, publicIp }
@@ -162,7 +162,7 @@ function withMember(
   return typeof value === 'string' ? { ...attributes, backendType: value } : undefined
 }
 
-/** The text between the outer quotes; text without quotes as it is. */
+/** Removes leading and trailing double quotes, if there are any. */
 export const stripQuotes = (text: string): string => text.replace(/^"+|"+$/g, '')
 
 /** Why an entry is not a valid lease. Logs and status show one example of each kind. */

@@ -4,7 +4,7 @@
  */
 import { formatIp4, formatNet4, type Ip4, type Net4, net4Contains, nets4Overlap } from './ip-net.ts'
 
-/** A destination that this machine reaches without the overlay. */
+/** The overlay network, and the local routes and addresses that it must not overlap. */
 type LocalNetwork = {
   readonly network: Net4
   /** The destinations that this machine reaches without the overlay. */
@@ -13,7 +13,7 @@ type LocalNetwork = {
   readonly addresses?: readonly { readonly ip: Ip4; readonly device: string }[]
   /** The addresses of the store. */
   readonly stores?: readonly Ip4[]
-  /** The overlay's devices and container bridges, whose routes belong in the network. */
+  /** The overlay's devices and container bridges, whose routes inside the overlay network are not conflicts. */
   readonly ownDevices?: readonly string[]
 }
 
@@ -27,7 +27,6 @@ export type NetworkConflict = {
 /**
  * The local routes and addresses that overlap the overlay network. A lease for such a range would cut the machine off.
  * The default route does not count.
- *
  */
 export function networkConflicts(machine: LocalNetwork): readonly NetworkConflict[] {
   const { network, routes, addresses = [], stores = [], ownDevices = [] } = machine

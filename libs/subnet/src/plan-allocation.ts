@@ -120,7 +120,7 @@ export const isOwnLease = ({ config, publicIp, publicIpv6 }: SubnetRequest, { at
 const isOwned = ({ config }: SubnetRequest, { attributes }: Lease): boolean =>
   config.enableIpv4 ? isUnicastHostAddress(attributes.publicIp) : attributes.publicIpv6 !== undefined
 
-/** Whether a subnet covers the whole network. Such a lease is ignored, because it would exhaust every allocator. */
+/** Whether a subnet covers the whole network. Such a lease is ignored, or no machine could get a subnet. */
 export const coversWholeNetwork = (
   { length }: { readonly length: number },
   network: { readonly length: number },
@@ -132,7 +132,7 @@ function foreignLeases<Listed extends ListedLease>(
   { leases }: LeaseListing<Listed>,
 ): readonly Listed[] {
   const { network, subnetLength, ipv6 } = applicant.config
-  // flannel 0.9 accepts a network that consists of one subnet, so such a lease is valid.
+  // flannel 0.9 accepts a network that consists of one subnet, so a lease of the configured length always counts.
   const isWide4 = (net: Net4): boolean => coversWholeNetwork(net, network) && net.length < subnetLength
   const isWide6 = (net: Net6): boolean =>
     ipv6 !== undefined && coversWholeNetwork(net, ipv6.network) && net.length < ipv6.subnetLength

@@ -76,7 +76,7 @@ export type SubnetEnvProblem = { readonly variable: string; readonly message: st
 /**
  * The subnet of the last run; host bits are dropped. `undefined` in a file that has none.
  *
- * @returns a problem for text that is no subnet, and for several subnets separated by commas
+ * @returns an error if a value is not a valid CIDR, or is a comma-separated list of them
  */
 export function parsePreviousSubnet(text: string): Result<Subnet | undefined, SubnetEnvProblem> {
   const variables = parseEnvFile(text)

@@ -20,7 +20,7 @@ export const readTextOrEmpty = (path: string, encoding: BufferEncoding = 'utf8')
 export const tryParseJson = <Output>(schema: v.GenericSchema<unknown, Output>, text: string): Output | undefined =>
   tryOrUndefined(() => v.parse(schema, JSON.parse(text)))
 
-/** Whether the path has this type, and this user may execute or enter it. */
+/** Whether the path is a file that this user may execute, or with `isDirectory`, a directory that it may enter. */
 export function isExecutable(path: string, type: 'isFile' | 'isDirectory' = 'isFile'): boolean {
   try {
     accessSync(path, constants.X_OK)

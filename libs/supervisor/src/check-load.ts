@@ -31,7 +31,7 @@ export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
   const { refusals, warnings } = checkUnitOptionSupport(name, file.text, createUserGroupValidator(name, specifiers))
-  // As with systemd, loading an invalid service succeeds, and its load state reports the error.
+  // An invalid service is not refused here: as with systemd, the load succeeds and its LoadState shows the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
     throw unitRefusedError(
       `load of ${name}: ${refusals.join('; ')}`,

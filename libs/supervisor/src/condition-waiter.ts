@@ -25,7 +25,7 @@ export function createPredicateWaiter(): PredicateWaiter {
           resolve(outcome)
         }
         const look = (): void => {
-          // Check later: the job queue completes a job only after the state change is announced.
+          // Defer the check: `wake` is called on a unit's state change, before the job queue has completed its job.
           setImmediate(() => {
             if (waiters.has(look) && holds()) finish(true)
           })

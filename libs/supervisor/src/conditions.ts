@@ -17,7 +17,7 @@ export function unmetCondition(conditions: readonly UnitCondition[]): string | u
 const holds = ({ name, negate, parameter }: UnitCondition): boolean =>
   (tryOrUndefined(() => pathChecks[name.replace(/^(?:Condition|Assert)/, '')]?.(parameter)) ?? false) !== negate
 
-/** A check that throws, because its path is missing or inaccessible, counts as false. */
+/** The tests for `Condition…=` and `Assert…=`. One that throws (missing or inaccessible path) counts as false. */
 const pathChecks: Readonly<Record<string, (path: string) => boolean>> = {
   PathExists: existsSync,
   PathIsDirectory: (path) => statSync(path).isDirectory(),

@@ -1,6 +1,6 @@
 /**
- * The values of `%` specifiers on this machine, as far as an ordinary program can know them. docs/rules/unit-files.md
- * §6.
+ * The values of systemd's `%` specifiers (`%H`, `%m`, `%u`, …) on this machine, determined without systemd.
+ * @see docs/rules/unit-files.md §6
  */
 
 import { existsSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
 import { readTextOrEmpty } from './best-effort.ts'
 import { lookUpUserOrGroupName } from './service/accounts.ts'
 
-/** Overrides for `%m` and `%H`, so that several managers on one host can act as different machines. */
+/** Overrides for `%m` and `%H`, so that several unit managers on one host can act as different machines. */
 export type HostIdentity = {
   /** 32 hex digits. Default: /etc/machine-id, or zeros. */
   readonly machineId?: string | undefined

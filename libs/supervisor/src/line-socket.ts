@@ -7,7 +7,7 @@ import { messageLengthMax } from './wire.ts'
 /** The name of the supervisor's socket in the manager's directory. */
 const socketName = 'supervisor.sock'
 
-/** Bytes of a path that sockaddr_un holds, without its final NUL. @see unix(7) */
+/** The longest socket path that fits into sockaddr_un, without the final NUL. @see unix(7) */
 const socketPathBytesMax = 107
 
 /** A path for `bind` or `connect` that stays valid until `close` is called. */

@@ -11,7 +11,7 @@ import { readSettings } from './settings-file.ts'
  * The unit's `Description=` as `systemctl status` would show it: drop-ins read, specifiers filled in. Undefined for a unit
  * that is not loaded there, or has none. Also works while no supervisor runs.
  *
- * @param directory the manager's
+ * @param directory the supervisor's state directory
  * @throws SystemdError `systemd/invalid-name`
  */
 export function readUnitDescription(directory: string, unit: string): string | undefined {

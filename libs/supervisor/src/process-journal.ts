@@ -22,7 +22,7 @@ export const lineBytesMax = 48 * 1024
 /** The `program` field of entries that the supervisor writes about a unit. */
 export const supervisorLogIdentifier = 'supervisor'
 
-/** Where the log of a unit is. */
+/** The directory that holds a unit's log files. */
 export const journalDirectory = (directory: string, unit: string): string => join(directory, 'journal', unit)
 
 export type JournalWriter = { readonly write: (entry: JournalEntry) => void; readonly close: () => void }
@@ -118,7 +118,7 @@ export async function* readProcessJournal(query: ProcessJournalQuery): AsyncGene
   }
 }
 
-/** `next` resolves once the directory has changed since the previous call, or when the signal aborts. */
+/** Watches a log directory. The returned `next` resolves once it has changed since the last call, or on abort. */
 function watchFolder(folder: string, signal: AbortSignal | undefined) {
   ensureDirectory(folder, 0o700)
   let hasChanged = false
@@ -147,7 +147,7 @@ function watchFolder(folder: string, signal: AbortSignal | undefined) {
 }
 
 /**
- * An incremental reader that survives rotation: it tracks its file by inode, which may since have become `previous`.
+ * Reads a unit's log incrementally. It tracks the file by inode, because rotation renames `current` to `previous`.
  */
 function createReader(folder: string) {
   const current = join(folder, 'current')

@@ -171,7 +171,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
-      // Read the boot clock first: a pause between the two readings then moves the deadline earlier, never later.
+      // Convert to ms since boot. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = msSinceBoot() - clock.monotonicMs()
       await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
     },
@@ -193,7 +193,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
 }
 
 /**
- * Stops every unit of a directory and ends its supervisor; files and logs stay. Nothing happens where none runs.
+ * Stops every unit of a directory and ends its supervisor; files and logs stay. Does nothing if no supervisor runs.
  *
  * @throws SystemdError `systemd/unavailable` when the supervisor does not answer
  */
@@ -265,7 +265,7 @@ async function openConnection(options: OpenOptions & ConnectionEvents): Promise<
         { hint: `see ${logPath(directory)}: ${lastLine(logPath(directory))}` },
       )
     }
-    // A spawned supervisor exits with 0 if another holds the directory lock. That one may be exiting, so retry.
+    // A new supervisor exits with 0 if another one holds the lock. The holder may be about to exit, so spawn again.
     if (supervisor === undefined || supervisor.exitCode === 0) {
       supervisor = startSupervisor(directory, supervisorCommand, (why) => {
         failure = why

@@ -23,8 +23,6 @@ const idleMs = 1000
  * Runs the supervisor of a directory until it exits. Returns at once if another supervisor holds the lock. Logs to
  * standard error as JSON lines.
  *
- * A bundled program calls this from a separate entry file and names that file in `supervisorCommand`.
- *
  * @throws SystemdError `systemd/directory`
  */
 export async function runProcessSupervisor(directory: string): Promise<void> {

@@ -23,7 +23,7 @@ const savedStateSchema = v.object({
   /** The invocation ID of a timer, target or slice. A service's is in the `service` field. */
   invocationId: v.optional(v.string()),
   leaders: v.pipe(v.array(v.object({ pid: v.number(), startTicks: v.number() })), v.readonly()),
-  /** Name of the program in the log. */
+  /** The name of the last spawned executable, which labels the unit's log lines unless `SyslogIdentifier=` is set. */
   program: v.string(),
   /** Monotonic times at which the unit last began to start, and last ended. */
   leftInactiveMs: v.optional(v.number()),
@@ -48,7 +48,7 @@ export const unitRuntimeDirectory = (directory: string, unit: string): string =>
 export function resetAfterReboot(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
-  // The first supervisor in a directory finds no file.
+  // The file names the boot and PID namespace of the previous supervisor. It is missing in a new directory.
   const before = tryOrUndefined(() => readFileSync(path, 'utf8'))
   if (before === epoch) return
   if (before !== undefined) {

@@ -51,7 +51,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
     // Report `auto-restart` as the end of the invocation, so that a waiting start job and `BindsTo=` units react to it.
     const isOver = subState === 'auto-restart'
     const is = isOver ? (result === 'success' ? 'inactive' : 'failed') : activeState()
-    // Flush later: the last output of the exited process may still be in the pipe.
+    // Wait for pending I/O before logging an unterminated last line: more output may still be in the pipe.
     if (hasEnded(is)) setImmediate(() => setImmediate(() => output?.flush()))
     const isShort = before.invocationId !== invocationId && hasEnded(is)
     context.onChange({ was: subStateToActiveState(before.subState), is, hasFailed: is === 'failed' }, isShort)
@@ -118,7 +118,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
   }
 }
 
-/** How the last invocation ended, if the exit was observed. */
+/** The exit status or signal that ended the service's last run; undefined if the supervisor did not see it. */
 function exitOf({ mainPid, mainExit, failedCommand }: ServiceState): UnitExit | undefined {
   const exit = failedCommand?.exit ?? (mainPid === undefined ? mainExit : undefined)
   if (exit === undefined || exit.kind === 'unknown' || exit.kind === 'unstarted') return undefined

@@ -1,4 +1,4 @@
-/** Allows one supervisor per directory. The label of the lock is the supervisor's protocol version. */
+/** Allows one supervisor per directory. The lock also records the supervisor's protocol version. */
 
 import { type DirectoryLock, lockDirectory, readLockHolder } from '@cluster/fs'
 import { SystemdError } from '@cluster/unit-manager'

@@ -33,7 +33,7 @@ export type SupervisorOptions = {
   readonly settings: SupervisorSettings
   readonly log: Logger
   readonly random: Random
-  /** Names of units that have changed. */
+  /** Called with the names of units whose state has changed. */
   readonly onChange: (names: readonly string[]) => void
 }
 
@@ -51,7 +51,7 @@ export type Supervisor = {
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
-  /** Changes the values of specifiers from the next reload on, and the environment of processes from their next start on. */
+  /** Applies new settings: `%H` and `%m` change at the next reload, a unit's environment at its next start. */
   readonly configure: (settings: SupervisorSettings) => void
   /** Stops all units and waits for them, at most `timeoutMs`. */
   readonly stopAll: (timeoutMs: number) => Promise<void>
@@ -162,7 +162,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       unit.leftInactiveMs = memory.leftInactiveMs
       unit.enteredInactiveMs = memory.enteredInactiveMs
       await unit.run.adopt(memory)
-      // The deadline for stopping this at-most-one unit was lost with the previous supervisor and may have passed.
+      // If the unit has AtMostOne=true, its fencing deadline was lost with the old supervisor, so treat it as expired.
       fencer.setDeadline(unit.name, { stopAtMs: 0, killAtMs: 0 })
     }
     for (const { run } of units.values()) if ('resume' in run) run.resume()

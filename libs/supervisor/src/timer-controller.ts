@@ -15,14 +15,14 @@ export type TimerController = UnitController & {
 }
 
 export type TimerControllerDeps = ControllerDeps & {
-  /** When the supervisor started. */
+  /** When the supervisor started, in ms since boot. `OnStartupSec=` counts from here. */
   readonly startupMs: number
   readonly random: Random
   /** When the unit last began to start, and when it last ended. */
   readonly timestampsOf: (unit: string) => Pick<SavedUnitState, 'leftInactiveMs' | 'enteredInactiveMs'>
   /** Whether the unit is inactive and has no job. */
   readonly isIdle: (unit: string) => boolean
-  /** @throws SystemdError when it is refused */
+  /** Enqueues a start of the unit that the timer activates. @throws SystemdError if the start is refused */
   readonly startUnit: (unit: string) => void
 }
 

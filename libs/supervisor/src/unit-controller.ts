@@ -18,7 +18,7 @@ export type UnitController = {
    */
   readonly start: (isStillWanted: () => boolean) => void
   readonly stop: () => void
-  /** The state to save for the next supervisor. */
+  /** The state to write to disk, so that a restarted supervisor can take over the unit. */
   readonly savedState: () => Partial<SavedUnitState>
   /** Restores the state that an earlier supervisor saved. */
   readonly adopt: (savedState: SavedUnitState) => Promise<void>

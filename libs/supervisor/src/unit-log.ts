@@ -6,7 +6,7 @@ import { type JournalWriter, openJournalWriter, supervisorLogIdentifier } from '
 
 export type UnitLog = {
   readonly write: (message: string, fields: LineFields) => void
-  /** A message of the supervisor; priority as in syslog. */
+  /** Logs a message of the supervisor about the unit, with a syslog priority. */
   readonly say: (message: string, priority: number) => void
   readonly close: () => void
 }

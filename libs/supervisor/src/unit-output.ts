@@ -17,7 +17,7 @@ import { tryOrUndefined } from './best-effort.ts'
 import { lineBytesMax } from './process-journal.ts'
 
 export type UnitOutputPipe = {
-  /** A descriptor for one child's streams; the caller closes it. */
+  /** Opens the pipe as the stdout or stderr of one child process. The caller closes the file descriptor. */
   readonly openForChild: () => number
   /** Emits the buffered text after the last newline. */
   readonly flush: () => void
@@ -25,7 +25,7 @@ export type UnitOutputPipe = {
 }
 
 /**
- * Opens the pipe of a unit, and makes it first where it is not there.
+ * Opens the named pipe that receives a unit's stdout and stderr, creating it if needed.
  *
  * @param onLine called for every line, without its newline
  * @throws SystemdError `systemd/directory`
@@ -60,7 +60,7 @@ export async function openUnitOutputPipe(path: string, onLine: (line: string) =>
       rest = rest.slice(lineBytesMax)
     }
   })
-  // An error closes the pipe; the next start of the unit opens a new one.
+  // A read error must not crash the supervisor; it only ends the logging of this unit's output.
   socket.on('error', () => socket.destroy())
   return {
     openForChild: () => openSync(path, constants.O_RDWR),

@@ -37,7 +37,7 @@ export type Unit = {
   /** The hash of the unit file on disk, which may be newer than the version loaded at the last daemon-reload. */
   fileHash?: string | undefined
   fileProblem?: string | undefined
-  /** The result of the last reload; undefined before the first one. */
+  /** The unit file as parsed at the last daemon-reload; undefined before the first one. */
   read?: UnitLoadResult
   readHash?: string | undefined
   /** The condition or assertion that prevented the last start. */
@@ -182,7 +182,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     unit.run.start(() => jobs.of(name) === job && units.get(name) === unit)
   }
 
-  /** Enqueues a start that another unit triggered. */
+  /** Enqueues a start that the unit `because` triggered, as a timer or through `OnFailure=` or `OnSuccess=`. */
   function pull(name: string, because: string): void {
     try {
       requireStartable(units, name)

@@ -1,4 +1,4 @@
-/** The messages between a manager and its supervisor: one JSON object per line over a Unix socket. */
+/** The protocol between a unit manager (the client) and the supervisor: one JSON object per line over a Unix socket. */
 
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
@@ -42,7 +42,7 @@ const requestSchema = v.object({
   ]),
 })
 
-/** Only the states are checked: the supervisor has the same protocol version, so the other fields are trusted. */
+/** Validates only a unit's three state fields. The rest is trusted, as both sides have the same protocol version. */
 const statesSchema = v.object({ loadState: v.string(), activeState: v.string(), subState: v.string() })
 const runtimeSchema = v.custom<UnitRuntimeState>((value) => v.is(statesSchema, value))
 
@@ -62,7 +62,7 @@ export type RequestBody = v.InferOutput<typeof requestSchema>['body']
 export type Reply = v.InferOutput<typeof replySchema>
 export type WireError = NonNullable<Reply['error']>
 
-/** Parses a line from a manager. Returns undefined if it is not a valid request. */
+/** Parses a line from a client (unit manager). Returns undefined if it is not a valid request. */
 export const parseRequest = (line: string) => tryParseJson(requestSchema, line)
 
 /** Parses a line from the supervisor. Returns undefined if it is invalid. */

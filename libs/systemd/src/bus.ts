@@ -50,7 +50,7 @@ export type BusOptions = {
   readonly onClosed: (reason: string) => void
 }
 
-/** The system bus refuses the 129th call that waits for its reply (max_replies_per_connection in system.conf). */
+/** Stays below the system bus's limit of 128 pending calls (max_replies_per_connection in system.conf). */
 const callsInFlightMax = 64
 
 /**
@@ -141,7 +141,7 @@ export async function connectBus(options: BusOptions): Promise<BusConnection> {
     if (state !== 'open') throw lostBus(address, 'not connected')
     const message = new Message({
       ...target,
-      // The bus must not try to activate systemd while it is unavailable.
+      // Disable D-Bus service activation: while systemd is off the bus, the call should fail at once.
       flags: MessageFlag.NO_AUTO_START,
       ...(body !== undefined && { body: [...body] }),
     })

@@ -116,7 +116,7 @@ export async function openDbusUnitManager({
     return await directory.has(name)
   }
 
-  /** Whether systemd has read our file, so that a stop hits our unit and not one of the host. */
+  /** Whether systemd has loaded this unit from our file. If not, a stop could hit a host unit of the same name. */
   async function isOurs(name: string): Promise<boolean> {
     if (isUnread(name)) return false
     await watch.add([name])
@@ -136,7 +136,7 @@ export async function openDbusUnitManager({
         clock,
         requireConnection: connection,
       })
-      // Reset before removing the file: systemd keeps a failed unit in memory even without a file.
+      // Run reset-failed before removing the file: systemd keeps a failed unit in memory even without a file.
       await resetFailed(name)
     }
     await forget(name)

@@ -36,12 +36,12 @@ export function withFencingGuard(name: string, text: string): string {
 const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
-/** All methods that write throw SystemdError `systemd/directory`. */
+/** Keeps the fencing deadlines of `AtMostOne=true` units as files in `folder`. Writes throw `systemd/directory`. */
 export function createFencingGuards(folder: string, clock: Clock): FencingGuards {
   const units = new Map<string, AtMostOneSettings>()
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
-  /** Synchronous on purpose: the directory is on tmpfs, while a slow disk may be blocking libuv's thread pool. */
+  /** Synchronous, so that a new deadline never waits in libuv's thread pool behind a slow disk. `folder` is tmpfs. */
   function write(file: string, text: string): string {
     const path = join(folder, file)
     try {
@@ -71,7 +71,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
     setDeadline(name, { stopAtMs, killAtMs }) {
       const rules = units.get(name)
       if (rules === undefined) return
-      // Read the uptime first: a pause between the two clock readings then moves the deadline earlier, never later.
+      // Convert to /proc/uptime. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000 - clock.monotonicMs()
       const times = [stopAtMs, killAtMs].map((ms) => Math.floor((ms + offsetMs) / 10))
       const containers = rules.containers.map((container) => `${container.client}:${container.name}`)
@@ -87,7 +87,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
   }
 }
 
-/** `DefaultDependencies=no` keeps the guard running during shutdown until its unit has stopped. */
+/** The service that enforces a fencing deadline. Without default dependencies, it outlives its unit at shutdown. */
 const guardUnit = (folder: string): string => `[Unit]
 Description=Permit of a unit with AtMostOne=true
 DefaultDependencies=no
@@ -106,7 +106,7 @@ ExecStart=/bin/sh guard.sh watch %i
 ExecStopPost=/bin/sh guard.sh finish %i
 `
 
-/** Times are centiseconds of /proc/uptime, because that clock cannot be set and keeps counting during suspend. */
+/** Enforces a fencing deadline, in centiseconds of /proc/uptime: that clock cannot be set and runs during suspend. */
 const guardScript = `permit=./$2
 read_permit() { [ -e "$permit" ] && read -r stop_at kill_at unit containers < "$permit"; }
 # Sets "left", and succeeds if the time has not come yet.

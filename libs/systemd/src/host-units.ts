@@ -1,4 +1,4 @@
-/** Reads the units that the host has from its own files, and hands a running one over to fleetd. */
+/** Reads the systemd units that were installed outside fleet, and lets fleetd adopt one without restarting it. */
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -17,7 +17,7 @@ import {
 
 /** The administrator's unit directory. */
 const ownFolder = '/etc/systemd/system'
-/** The original files of adopted units are moved here. */
+/** The backup directory for the original files of host units that fleetd has taken over. */
 const keptFolder = '/var/lib/fleet/adopted'
 
 const needs = ['TriggeredBy', 'RequiredBy', 'RequisiteOf', 'BoundBy']

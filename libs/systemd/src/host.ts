@@ -6,7 +6,7 @@ import { SystemdError } from '@cluster/unit-manager'
  * The machine ID: 32 lower-case hex digits.
  *
  * @throws SystemdError `systemd/host` when the file cannot be read, is empty, `uninitialized`, or not an ID
- * @see machine-id(5); fleet: surrounding white space is cut off
+ * @see machine-id(5). As in fleet, surrounding white space is trimmed
  */
 export async function readMachineId(path = '/etc/machine-id'): Promise<string> {
   const text = await readIdentity(path)
@@ -18,7 +18,7 @@ export async function readMachineId(path = '/etc/machine-id'): Promise<string> {
 }
 
 /**
- * The ID of this boot: 32 lower-case hex digits, another after every reboot.
+ * The boot ID: 32 lower-case hex digits that change at every reboot.
  *
  * @throws SystemdError `systemd/host`
  */

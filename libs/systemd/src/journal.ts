@@ -24,7 +24,7 @@ export type JournalQuery = {
 const stderrLengthMax = 2000
 
 /**
- * The entries in the order of the journal. Ends with the last one, or when the signal fires.
+ * Yields a unit's journal entries, oldest first. Ends after the last one (unless `follow`), or when the signal aborts.
  *
  * @throws SystemdError `systemd/journal` when journalctl is missing or fails, `systemd/invalid-name`
  */

@@ -31,7 +31,7 @@ export async function stopOrphanedContainers(
   }
   const end = async (unit: string): Promise<void> => {
     for (let tries = 1; tries <= triesMax && !signal.aborted; tries += 1) {
-      // Check before each try: the unit may have been started on this machine again, and its containers must then stay.
+      // Reread the unit's boot ID before each try: if it was started again in this boot, its containers must stay.
       const client = clientOf(unit)
       if (client === undefined) return
       if ((await run(['/bin/sh', '-c', containerStopScript(client, unit)])) === undefined) {
@@ -47,7 +47,7 @@ export async function stopOrphanedContainers(
   await Promise.all((existsSync(folder) ? readdirSync(folder) : []).map(end))
 }
 
-/** Returns `''` if the unit has stopped in the meantime and removed its file. */
+/** Reads a unit's record of boot ID and container client; `''` if the unit has stopped and removed it meanwhile. */
 function textOf(file: string): string {
   try {
     return readFileSync(file, 'utf8')

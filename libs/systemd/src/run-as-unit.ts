@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process'
 /** Resolves to undefined on success, and to the error output on failure. */
 export type RunCommand = (argv: readonly string[]) => Promise<string | undefined>
 
-/** One hour, because an image may be several gigabytes. */
+/** One hour, because the command may pull a container image of several gigabytes. */
 const timeoutMs = 3_600_000
 
 export const runAsTransientUnit: RunCommand = (argv) =>

@@ -33,7 +33,7 @@ const notFoundErrors: readonly string[] = [
 export const callManager = (connection: BusConnection, call: ManagerCall): Promise<readonly unknown[] | undefined> =>
   connection.call({ ...call, destination: systemdBusName, path: managerPath, interface: managerInterface })
 
-/** A call of the Manager interface that takes a unit's name, and gives undefined if systemd has no such unit. */
+/** Builds a call of a systemd Manager method whose only argument is a unit name. `NoSuchUnit` errors are ignored. */
 export const managerCallForUnit = (what: string, member: string, name: string): ManagerCall => ({
   what,
   member,

@@ -24,7 +24,7 @@ import {
 } from './unit-properties.ts'
 import type { WatchedUnit } from './watched-unit.ts'
 
-/** Reads single properties: of any object, of a unit's Unit interface, or of the interface of its type. */
+/** Reads single D-Bus properties: of any object, of a unit's Unit interface, or of its type's (such as Service). */
 export function createPropertyReader(connection: () => BusConnection) {
   const property = (path: string, from: string, key: string): Promise<unknown> =>
     readProperty(connection(), { what: `${key} of ${unitOfObjectPath(path) ?? path}`, path, from, key })
@@ -66,7 +66,7 @@ export function createFailureDetailReader(connection: () => BusConnection): (uni
     return undefined
   }
 
-  /** The failed command, unless it is the first `ExecStart=`. */
+  /** Finds the `Exec…=` command that made a service fail. Undefined if it was the first `ExecStart=`. */
   async function failedCommand(unit: WatchedUnit): Promise<UnitExit | undefined> {
     const { properties, run } = unit
     const hasFailed = /^(?:exit-code|signal|core-dump|exec-condition)$/.test(

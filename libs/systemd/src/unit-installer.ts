@@ -53,7 +53,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
       if (before !== undefined && installSection(before) !== installSection(unit.text)) await disable(name)
       await enable(name, path, unit.text)
     } catch (error) {
-      // Rolling back needs a connection. Without one, the agent's next reconciliation loads or unloads the file.
+      // The rollback needs D-Bus. While disconnected, leave the file for the agent's next reconciliation.
       if (systemd.isUp()) await rollBack(name, path, before)
       throw error
     }
@@ -61,7 +61,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
     hub.announce([name])
   }
 
-  /** Writes a unit file, bound to a fencing guard if it has `AtMostOne=true`. */
+  /** Writes a unit file. With `AtMostOne=true`, it gets `BindsTo=` on the service that enforces its deadline. */
   async function write(name: string, text: string): Promise<void> {
     const rules = readAtMostOneFromText(name, text)
     if (rules !== undefined) {

@@ -89,7 +89,7 @@ export function unitRuntimeFromProperties(
   }
 }
 
-/** Codes of waitid(2). */
+/** The values of `ExecMainCode`: CLD_EXITED, CLD_KILLED and CLD_DUMPED of waitid(2). */
 const [exited, killed, dumped] = [1, 2, 3]
 
 /** How the main process ended. systemd clears these properties at the next start. */
@@ -111,7 +111,7 @@ function wasStopped(name: string, properties: Properties, exit: UnitExit | undef
   const wasEndedBySystemd = properties['Result'] === 'timeout' || properties['Result'] === 'watchdog'
   if (exit?.kind === 'killed' && isTerminationSignal(exit.signal) && !wasEndedBySystemd) return true
   const endedAt = at('ExecMainExitTimestampMonotonic')
-  // The unit left `active` before its main process ended, or stayed active after it (`RemainAfterExit=`).
+  // It was stopped if it left `active` before its main process ended, or was active after that (`RemainAfterExit=`).
   return wasUp && exit !== undefined && (endedAt > down || endedAt < up)
 }
 
@@ -146,7 +146,7 @@ export function findFailedExecCommand(key: string, value: unknown): UnitExit | u
   return undefined
 }
 
-/** Whether the running command of an `Exec…` property is an image pull, for which a start may wait much longer. */
+/** Whether the running command of an `Exec…` property pulls a container image, as `docker pull` does. */
 export const isPullingImage = (value: unknown): boolean =>
   dbusArrayItems(value).some((command) => {
     const [, argv, , , , , endedAt, pid] = dbusArrayItems(command)

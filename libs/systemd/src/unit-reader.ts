@@ -19,14 +19,14 @@ export type UnitReaderOptions = {
   readonly units: Map<string, WatchedUnit>
   readonly connection: () => BusConnection
   readonly ownerOf: (name: string, fragmentPath: string) => Promise<string | undefined>
-  /** Records a job that was found on a unit. */
+  /** Records a job that systemd already had queued for a unit, by its D-Bus object path. */
   readonly queued: (name: string, kind: JobKind, path: unknown) => void
   /** Fetches a unit's failure details from systemd, then publishes its state to listeners. */
   readonly settle: (unit: WatchedUnit) => void
   readonly publish: (unit: WatchedUnit) => void
 }
 
-/** A `ListUnitsByNames` row, plus the unit's signal count and job when requested; if those change, it is stale. */
+/** A `ListUnitsByNames` row, with the unit's D-Bus signal count and job before the call, to detect a stale row. */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
 
 export function createUnitReader(options: UnitReaderOptions) {
@@ -41,7 +41,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     return turn
   }
 
-  /** Adds the units to the cache, references them and reads their state, unless this connection already has. */
+  /** Caches the units, pins them with D-Bus `Ref` and reads their state, once per D-Bus connection. */
   async function add(names: readonly string[]): Promise<void> {
     const bus = connection()
     if (names.every((name) => units.get(name)?.heldBy === bus)) return
@@ -94,13 +94,13 @@ export function createUnitReader(options: UnitReaderOptions) {
     }
   }
 
-  /** Reads the complete state of a unit that is new to this watch or to this connection. */
+  /** Reads the complete state of a unit, when it is first watched or after a D-Bus reconnect. */
   async function read(unit: WatchedUnit, listed: ListedState): Promise<void> {
     const [id, job] = await Promise.all([ofUnit(unit, 'InvocationID'), ofUnit(unit, 'Job'), readFile(unit, listed)])
     // If systemd garbage-collected the unit while we were disconnected, keep what we know of its last invocation.
     const hasForgotten = normalizeProperty('InvocationID', id) === undefined && unit.run.invocationId !== undefined
     const properties = hasForgotten ? { MainPID: 0 } : await readRun(unit)
-    // A signal that arrived during the read is newer than the result.
+    // Discard the values if a `PropertiesChanged` signal arrived during the read, because that signal is newer.
     if (unit.signalCount === listed.signalCount) {
       applyProperties(unit, { ...properties, ActiveState: listed.activeState, SubState: listed.subState })
     }
@@ -132,7 +132,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     )
   }
 
-  /** Reads the load state and load error, and checks whose file systemd loaded. */
+  /** Reads the load state and load error, and checks whether systemd loaded a host file instead of ours. */
   async function readFile(unit: WatchedUnit, { loadState }: ListedUnit): Promise<void> {
     const [fragment, loadError] = await Promise.all([
       ofUnit(unit, 'FragmentPath'),

@@ -24,8 +24,8 @@ export type WatchedUnit = {
   loadError?: string | undefined
   properties: Record<string, unknown>
   /**
-   * Changes to the type's interface. They are buffered until the signal for the Unit interface follows, then applied
-   * together.
+   * systemd sends `PropertiesChanged` first for the type's D-Bus interface (such as Service), then for Unit. The first
+   * signal's changes wait here, so that both are applied together.
    */
   pendingChanges: Record<string, unknown>
   /** Counts applied `PropertiesChanged` signals, to detect that a signal overtook a read. */
@@ -40,10 +40,10 @@ export type WatchedUnit = {
   }
   unmet: { condition?: string | undefined; asOf: string }
   job?: Job | undefined
-  /** The result from `JobRemoved`, until it is processed. */
+  /** The job result from systemd's `JobRemoved` signal, until it is copied into `job`. */
   jobEnd?: string | undefined
   isDirty: boolean
-  /** systemd rejected the `Ref` call. */
+  /** systemd rejected the D-Bus `Ref` call that pins the unit in memory. It is retried after a daemon-reload. */
   isRefused: boolean
   isPulling: boolean
   published: WatchedUnitState
@@ -92,7 +92,7 @@ export function applyProperties(unit: WatchedUnit, changed: Properties): void {
   unit.run = { invocationId, from: unit.takenBy }
 }
 
-/** The path of the host's unit file, if a stop would hit the host's unit instead of ours. */
+/** If systemd runs, or has loaded, a host unit of the same name instead of ours: the path of that unit's file. */
 export const conflictingHostUnitFile = ({ run, takenBy, properties }: WatchedUnit): string | undefined =>
   hasEnded(propertyAsString(properties['ActiveState']) ?? 'inactive') ? takenBy : run.from
 

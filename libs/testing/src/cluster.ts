@@ -37,7 +37,7 @@ export type TestCluster = AsyncDisposable & {
   /** Ends the partition. */
   readonly heal: (machine: MachineRef) => void
   /**
-   * Advances time until no unit has started or stopped, and no machine has joined or left, for `quietMs`. The default is
+   * Advances time until no unit has started or stopped, and no machine has joined or left, for `quietMs`. Default:
    * 30 s plus twice the machines' TTL, which outlasts a failover and a change of the engine's leader.
    *
    * @throws Error if the cluster still changes after 30 minutes of virtual time

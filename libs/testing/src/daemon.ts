@@ -8,7 +8,7 @@ export type TestDaemonOptions = Pick<FleetOptions, 'kv' | 'units' | 'clock'> &
 
 export type TestDaemon = {
   readonly fleet: Fleet
-  /** Shuts the daemon down in order. The shutdown may sleep: with a manual clock, advance it meanwhile. */
+  /** Shuts the daemon down gracefully. The shutdown may sleep: with a manual clock, advance it meanwhile. */
   readonly stop: () => Promise<void>
 }
 

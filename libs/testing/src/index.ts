@@ -1,5 +1,5 @@
 /**
- * Test against a whole cluster in one process, in virtual time. The fakes that it is made of can also be used alone. The
+ * Test against a whole cluster in one process, in virtual time. Its fakes can also be used alone. The
  * contract suites for implementers of a port are `@cluster/testing/contracts/kv` and `…/contracts/unit-manager`.
  * @packageDocumentation
  */

@@ -1,4 +1,4 @@
-/** A machine of a test cluster: a fake systemd, a connection to the store, and a fleetd that can be stopped and killed. */
+/** A machine of a test cluster: a fake systemd, a store connection, and a fleetd that can be stopped and killed. */
 import type { CheckpointStorage, Fleet, FleetConfig, FleetOptions } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
@@ -24,7 +24,7 @@ export type TestMachine = {
   readonly isRunning: () => boolean
   /** Starts fleetd. `config` overrides the machine's settings for this run. */
   readonly start: (config?: FleetConfig) => Promise<void>
-  /** Stops fleetd in order, as `systemctl stop` does. */
+  /** Stops fleetd gracefully, as `systemctl stop` does. */
   readonly stop: () => Promise<void>
   /** Stops fleetd as the first half of `systemctl restart`: the cluster waits for its return. */
   readonly stopForRestart: () => Promise<void>
@@ -32,7 +32,7 @@ export type TestMachine = {
   readonly kill: () => Promise<void>
   /** Ends fleetd and all units. The next `start` is a new boot. */
   readonly powerOff: () => Promise<void>
-  /** Deletes the agent's local record, which otherwise survives a restart of fleetd. */
+  /** Deletes the agent's local checkpoint, which otherwise survives a restart of fleetd. */
   readonly forget: () => void
   /** Connects to another store from the next `start` on. */
   readonly use: (store: Pick<ModelKv, 'connect'>) => void
@@ -52,7 +52,7 @@ export type TestMachineOptions = {
   readonly config?: FleetConfig | undefined
   /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
   readonly systemd?: FakeSystemd | undefined
-  /** Further ports of fleetd, such as `audit` or `readLog`. */
+  /** Further dependencies of fleetd, such as `audit` or `readLog`. */
   readonly ports?: Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'meter' | 'readLog' | 'store'>> | undefined
 }
 

@@ -13,7 +13,7 @@ export type ManualClock = Clock & {
 
 type Sleeper = { readonly untilMs: number; readonly wake: () => void }
 
-/** A clock that stands at `startMs` (default: 2020-01-01) until it is advanced. Wall and monotonic time are the same. */
+/** A clock that stands at `startMs` (default: 2020-01-01) until it is advanced. Wall and monotonic time are equal. */
 export function createManualClock(startMs = 1_577_836_800_000): ManualClock {
   let nowMs = startMs
   const sleepers = new Set<Sleeper>()
@@ -56,7 +56,7 @@ function earliest(sleepers: ReadonlySet<Sleeper>): Sleeper | undefined {
   return first
 }
 
-// Promises alone settle within microtasks; the longest chain of awaits in our services is far below this.
+// Microtask turns to run so that all pending promises settle. Our longest chain of awaits is far shorter.
 const settleTurns = 500
 
 async function settle(): Promise<void> {

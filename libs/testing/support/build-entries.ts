@@ -7,7 +7,7 @@ import { build } from 'esbuild'
 
 export type Built = AsyncDisposable & { readonly directory: string; readonly file: (name: string) => string }
 
-/** Bundles entries that are given as name and path from `test`, an `import.meta.url`. */
+/** Bundles `entries`, which maps each output name to a path relative to `test`, the test's `import.meta.url`. */
 export async function buildEntries(test: string, entries: Readonly<Record<string, string>>): Promise<Built> {
   const directory = await mkdtemp(join(tmpdir(), 'entries-'))
   await build({

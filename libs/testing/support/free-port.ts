@@ -6,7 +6,7 @@ const [first, count] = [10_000, 22_000]
 /** Parallel test processes have neighbouring PIDs; each starts its search at a different port. */
 let next = process.pid * 64
 
-/** A port that nobody listens on at the address, and that no process has been given before. */
+/** A port that is unused at the address, and that no running test process has reserved. */
 export async function freePort(address = '127.0.0.1'): Promise<number> {
   for (let tries = 0; tries < count; tries += 1) {
     next += 1

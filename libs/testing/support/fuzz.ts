@@ -24,14 +24,14 @@ export type FuzzTarget = {
 const runMs = Number(process.env['FUZZ_MINUTES'] ?? 0) * 60_000
 const seed = Number(process.env['FUZZ_SEED'] ?? 1)
 
-/** How many inputs there are in `npm test`. */
+/** The number of random inputs per target in `npm test`. */
 const testInputs = 300
 /** An input that takes more processor time than this is a finding. Checked only in long runs. */
 const slowMs = 1000
 const sizeMax = runMs > 0 ? 16 * 1024 : 1024
 const poolMax = 5000
 
-/** @param test the test's `import.meta.url`: its file has the name of the target, and findings are kept beside it */
+/** @param test the test's `import.meta.url`: the target is named after it; failing inputs are saved beside it */
 export function fuzz(test: string, { examples, words = [], check }: FuzzTarget): void {
   const casesFile = fileURLToPath(test).replace(/\.test\.ts$/, '.cases.json')
   const name = basename(casesFile, '.cases.json')

@@ -18,7 +18,7 @@ const file = (path: string, text: string, mode?: number): LintFile =>
 /** The beginning of a unit that runs containers. */
 const ofDocker = '[Unit]\nAfter=docker.service\n[Service]\n'
 
-/** The examples of each finding. */
+/** The example of each lint rule, by rule ID. */
 export const lintExamples: Readonly<Record<LintId, LintExample>> = {
   UF001: { bad: [file('x.service', '')], good: [file('x.service', '[Service]\nExecStart=/bin/true\n')] },
   UF002: {

@@ -1,4 +1,4 @@
-/** In CI, property tests draw the same cases at every run, so that a commit has one result. Elsewhere they look for new ones. */
+/** Fixes the seed of property tests in CI, so that a commit always has the same result. Elsewhere it is random. */
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { expect, vi } from 'vitest'
 
 /**
- * Runs an example beside the test and expects that the README shows its text and what it prints, to the letter.
+ * Runs an example beside the test and expects the README to contain its exact source and output.
  *
  * @param test the test's `import.meta.url`
  */

@@ -1,4 +1,4 @@
-/** Randomized and exhaustive tests check a quarter of their cases in `npm test`, and all of them in `npm test -- all`. */
+/** Randomized and exhaustive tests check a quarter of their cases in `npm test`, and all in `npm test -- all`. */
 
 const divisor = process.env['CLUSTER_TEST_SAMPLE'] === 'full' ? 1 : 4
 

@@ -1,12 +1,12 @@
-/** A certificate for tests, made on the spot: signed by its own key, for one name and 127.0.0.1, good for a day. */
+/** Generates a self-signed certificate for tests, for one DNS name and 127.0.0.1, valid for a day. */
 import { generateKeyPairSync, sign } from 'node:crypto'
 
 export type SelfSigned = { readonly key: string; readonly cert: string }
 
 export type SelfSignedOptions = {
-  /** An RSA key of so many bits instead of one on P-256. */
+  /** The size of an RSA key to use. Default: an EC key on P-256. */
   readonly rsaBits?: number
-  /** Milliseconds from now; default a day. */
+  /** Milliseconds until the certificate expires. Default: one day. */
   readonly endsInMs?: number
 }
 

@@ -41,7 +41,7 @@ export const startMs = 1_700_000_000_000
 const flag = fc.boolean()
 const rarely = fc.integer({ min: 0, max: 4 }).map((value) => value === 0)
 
-/** Any command but a sync, whose time must not run backwards. */
+/** Any store command except `sync`, which is left out because its timestamps must not go backwards. */
 export const writes: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 6,

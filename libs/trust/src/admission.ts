@@ -51,8 +51,8 @@ export async function admitMachine(
       `if it was installed anew, revoke it, and ${replace}`,
     )
   const keyIds = (await ledger.issuedTo(machine)).map(certificateKeyId)
-  // A machine that rejoins with its current key may use a token not tied to its ID, or reuse the one with which it
-  // joined.
+  // A token is bound to the keys that the machine had when the token was made. A machine that rejoins with its current
+  // key may also reuse the token with which it joined, or use an unbound one.
   const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
   if (!acceptedHistories.some((history) => claims.binding === hashMachineKeyHistory(machine, history))) {
     throw claims.binding === undefined

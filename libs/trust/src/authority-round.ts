@@ -83,8 +83,8 @@ export function createCaReconciler(options: CaReconcilerOptions) {
 }
 
 /**
- * A machine refuses a certificate with the issuer and expiry of its own, so offering it again would loop. The CA's
- * machine can get two such certificates in one second, because it also renews its own without the store.
+ * Same issuer and expiry. A machine refuses such a renewal, so the CA must not keep offering it. This happens when the
+ * CA's machine renews its own certificate locally and through the store within the same second.
  */
 const isEquivalent = (offered: Certificate, held: Certificate | undefined): boolean =>
   held !== undefined && isDeepStrictEqual(offered.issuer, held.issuer) && +offered.notAfter === +held.notAfter

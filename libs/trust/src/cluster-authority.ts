@@ -41,7 +41,7 @@ export type MachineCertificateReport = {
 
 /** The state of a CA rotation. */
 export type CaRotationStatus = {
-  /** `prepare`: machines begin to trust the new CA. `sign`: it issues their certificates; the old CA then goes. */
+  /** `prepare`: machines begin to trust the new CA. `sign`: it reissues their certificates; then the old is removed. */
   readonly step: 'prepare' | 'sign'
   /** The machines that have yet to complete this rotation step, as last saved by `recordPendingMachines`. */
   readonly pending: readonly string[]

@@ -80,7 +80,7 @@ const keyIds = new WeakMap<Certificate, string>()
 export const certificateKeyId = (certificate: Certificate): string =>
   getOrCreate(keyIds, certificate, () => computeKeyIdentifier(certificate.publicKey))
 
-/** Another process may have removed a file after the directory was listed. */
+/** Rethrows every error except `pki/not-found`: another process may remove a file after the directory was listed. */
 export function ignoreNotFound(error: unknown): undefined {
   if (!isClusterError(error, 'pki/not-found')) throw error
 }

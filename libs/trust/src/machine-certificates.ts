@@ -30,7 +30,7 @@ export async function listCertificateExpiries(
   const { certificate: own, authorities, revocationLists } = await readMachineCredentials(storage)
   const texts = new Map(entries.map(({ key, value }) => [key.slice(reports.length + 1), value]))
   texts.set(machine, own.pem)
-  // The issuer is checked too, because a CA's CRL is dropped together with the CA.
+  // Check the issuer too: after a CA rotation the old CRL is gone, so its revoked certificates would look valid.
   const isTrusted = (one: Certificate): boolean =>
     authorities.some((authority) => hasIssuerName(one, authority)) &&
     !revocationLists.some(({ revoked }) => revoked.has(one.serial))
@@ -38,7 +38,7 @@ export async function listCertificateExpiries(
     const [certificate] = parsePemOrEmpty(readCertificates, text)
     if (certificate === undefined || !isTrusted(certificate)) return []
     const { notAfter } = certificate
-    // Renewal begins when a third of the lifetime is left, so a quarter means that it has failed.
+    // Renewal begins when a third of the lifetime is left, so less than a quarter left means that it failed.
     return [{ machineId, notAfter: notAfter.toISOString(), isOverdue: +notAfter - clock.nowMs() < lifetimeMs / 4 }]
   })
 }

@@ -39,7 +39,7 @@ export async function buildRevocationLists(
     if (previous !== undefined && added.length === 0) return previous
     return await createRevocationList(authority, {
       revoked: [...(previous?.revoked ?? []), ...added.map(({ serial }) => [serial, {}] as const)],
-      // New CRLs are pushed to the machines. An expiring CRL would only stop the cluster while the CA's machine is down.
+      // Valid as long as the CA: updates are pushed, and an expired CRL would halt the cluster while the CA is down.
       lifetimeMs: certificate.notAfter.getTime() - now.getTime(),
       // The time is the CRL number, which must increase even if the previous CRL was made with a clock that was ahead.
       now: new Date(Math.max(now.getTime(), Number(previous?.number ?? 0n) + 1)),

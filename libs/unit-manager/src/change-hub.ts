@@ -3,7 +3,7 @@
  */
 
 export type UnitChangeEmitter = {
-  /** Adds names for every listener. */
+  /** Notifies every listener that these units have changed. */
   readonly announce: (names: Iterable<string>) => void
   /** Yields batches of the unit names announced after this call. Ends when a signal aborts or on `close`. */
   readonly listen: (...signals: readonly (AbortSignal | undefined)[]) => AsyncIterable<ReadonlySet<string>>

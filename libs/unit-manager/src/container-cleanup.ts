@@ -9,7 +9,7 @@
 import { containerRunOptionValue, findContainerRunCommands, readOptions } from '@cluster/unit-file'
 import { prePullLines } from './image-pull.ts'
 
-/** The comment that precedes every block that this machine appends to a unit file. */
+/** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
 export const appendedBlockMarker = '\n# Added on this machine: '
 const heading = `${appendedBlockMarker}containers end with their unit.\n`
 
@@ -47,7 +47,7 @@ export function withContainerCleanup(unit: string, text: string): string {
     return line.replace(makesContainer, `$& --label=fleet.unit=${label}`)
   })
   const lines = [...prePullLines(options.value), ...cleanupLines(label, commands)]
-  // The unit hash covers the original text, so the rewrite must be reversible.
+  // Skip a rewrite that cannot be undone exactly: the unit's hash is later computed from the restored original.
   if (lines.length === 0 || labelled.replace(addedLabel, '') !== text) return text
   return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
 }
@@ -67,8 +67,8 @@ export const containerStopScript = (client: string, label: string): string =>
   `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
 
 /**
- * systemd sends SIGTERM when `TimeoutStopSec=` expires; the trap then kills the containers. It retries, because the
- * same signal may hit the first `kill` commands.
+ * A shell script that stops the containers in `$ids`. When `TimeoutStopSec=` expires, systemd sends SIGTERM and the
+ * script kills them instead. It retries, because the same SIGTERM may hit the first `docker kill`.
  */
 const stopScript = (client: string): string =>
   `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`

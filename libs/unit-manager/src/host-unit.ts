@@ -1,4 +1,4 @@
-/** A unit that the host's systemd has from its own files, as opposed to one that the cluster installed. */
+/** A host unit is a systemd unit that was installed on the machine outside fleet. */
 
 export type HostUnitFile = {
   readonly path: string

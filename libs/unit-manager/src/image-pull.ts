@@ -11,7 +11,7 @@ export const pullsImage = (command: string): boolean => /\b(?:docker|podman|nerd
 export function canPrePull({ image, options }: ContainerRunCommand): boolean {
   const decides =
     /^\$[^{]|^--(?:pull|platform|arch|os|variant|authfile|creds|cert-dir|tls-verify|decryption-key|rootfs)\b/
-  // An unknown option may take no value; the word parsed as its value would then be the real image.
+  // In `run --unknown a b`, the image is `a` or `b`, depending on whether the option takes a value. Do not guess.
   const unknown = /^--(?!(?:name|env|env-file|publish|volume|link|net|network|label|hostname|restart|rm)$)[^=]*$/
   const isSure = image.includes('/') || !unknown.test(options.at(-2) ?? '')
   return isSure && /^\w[\w./:@%${}-]*$/.test(image) && !options.some((word) => decides.test(word))

@@ -2,7 +2,7 @@
 export type JournalEntry = {
   /** Wall time in milliseconds since 1970, with the journal's microseconds as a fraction. */
   readonly timeMs: number
-  /** One line or more, as it was logged; bytes that are not UTF-8 are U+FFFD. Empty when the journal left it out. */
+  /** The logged text, possibly several lines. Invalid UTF-8 becomes U+FFFD. Empty if journalctl omitted it. */
   readonly message: string
   /** The unit that logged, or that systemd logged about. */
   readonly unit: string

@@ -1,5 +1,5 @@
 /**
- * Which unit names can be handed to systemd here? One bad name in a list makes systemd fail the whole query
+ * Validates unit names before they are sent to systemd. One bad name in a list makes systemd fail the whole query
  * (docs/rules/fleet.md trap 15), so every name passes this check first.
  */
 import { SystemdError } from './errors.ts'

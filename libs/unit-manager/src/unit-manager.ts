@@ -69,14 +69,14 @@ export type UnitRuntimeState = {
     | {
         /** The stop grace period that the unit needs between `stopAtMs` and `killAtMs`. */
         readonly graceMs: number
-        /** Whether fencing stopped the last invocation or refused the last start. */
+        /** Whether an expired fencing deadline stopped the last invocation or prevented the last start. */
         readonly wasInterrupted: boolean
       }
     | undefined
 }
 
 /**
- * How long an `AtMostOne=true` unit may run, on the manager's monotonic clock. Messages to users call this a permit.
+ * When an `AtMostOne=true` unit must stop so that it never runs on two machines, in monotonic ms. Users see "permit".
  */
 export type FencingDeadline = {
   /** At this time the unit is stopped, and further starts are refused. */
@@ -102,7 +102,7 @@ export interface UnitManager extends AsyncDisposable {
    */
   list(): Promise<ReadonlyMap<string, UnitRuntimeState>>
   /**
-   * Writes the file atomically and links it (runtime). Call `reload()` before `start()`. Loading over an existing unit
+   * Writes the file atomically and runtime-links it. Call `reload()` before `start()`. Loading over an existing unit
    * replaces its text and enablement; a running unit keeps running until `restart()`. If systemd rejects the file, the
    * previous text is restored.
    *

@@ -21,7 +21,7 @@ export const hardStateRecordBytes = ({ votedFor = '' }: HardState): number =>
   recordBytes(hardStatePrefixBytes + Buffer.byteLength(votedFor))
 /** The on-disk size of a snapshot record. */
 export const snapshotRecordBytes = recordBytes(16)
-/** The on-disk size of a "synced" or "end" record. */
+/** The on-disk size of a marker record: "synced" (earlier records are durable) or "end" (clean shutdown). */
 export const syncMarkerRecordBytes = recordBytes(8)
 
 export class BatchBuffer {
@@ -39,7 +39,7 @@ export class BatchBuffer {
    *
    * @param seed the segment's checksum seed
    * @param sequence the sequence number of the first record
-   * @param place the position of the first record within its flush
+   * @param place how many records were already written since the last fsync
    */
   begin(seed: number, sequence: number, place: number): void {
     this.#seed = seed

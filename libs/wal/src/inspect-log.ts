@@ -41,9 +41,9 @@ export type LogInspection = {
   /** Undefined when the first segment cannot be read. */
   readonly identity: LogIdentity | undefined
   readonly hardState: HardState
-  /** Oldest first, up to the first one that cannot be read. */
+  /** The log's segment files, oldest first, up to the first one that cannot be read. */
   readonly segments: readonly InspectedSegment[]
-  /** Newest first. */
+  /** The snapshot files, newest first. */
   readonly snapshots: readonly InspectedSnapshot[]
   /** The index of the oldest stored entry. In an empty log it is `lastIndex + 1`. */
   readonly firstIndex: number

@@ -51,17 +51,17 @@ export interface Log {
    */
   release(snapshot: { readonly index: number; readonly term: number }, keepAfterIndex: number): void
   /**
-   * Idle-time maintenance: preallocates the spare segment in slices and writes the "synced" mark. Returns true if work
-   * remains.
+   * Idle-time maintenance: preallocates part of the next segment, and writes a record that marks all earlier ones as
+   * synced. Returns true if work remains.
    */
   maintain(): boolean
-  /** Writes the end mark, syncs, releases the lock. */
+  /** Writes the clean-shutdown record, syncs the log and releases the directory lock. */
   close(): void
 }
 
 export interface SnapshotWriter {
   write(part: Uint8Array): Promise<void>
-  /** Syncs, renames into place, syncs the directory, removes snapshots beyond the newest N. Then it is durable. */
+  /** Makes the snapshot durable (fsync, rename, directory fsync), then deletes old ones beyond the retention count. */
   commit(): Promise<void>
   abort(): Promise<void>
 }
@@ -77,6 +77,6 @@ export interface Snapshots {
     at: { readonly index: number; readonly term: number },
     options?: { readonly verify?: 'first' | 'along' },
   ): AsyncIterable<Uint8Array>
-  /** Newest first. */
+  /** Lists the stored snapshots, newest first. */
   list(): Promise<readonly { readonly index: number; readonly term: number; readonly sizeBytes: number }[]>
 }

@@ -54,7 +54,7 @@ export class RunLengthEncodedTerms {
     return this.termOf(index) === term
   }
 
-  /** Drops entries up to `index`. Later lookups treat them as unknown. */
+  /** Frees the term runs that end before `index`. `termOf` then returns undefined for their entries. */
   dropBefore(index: number): void {
     while (this.#starts.length > 1 && (this.#starts[1] ?? 0) <= index) {
       this.#starts.shift()
@@ -69,7 +69,7 @@ export class LogReplayState {
   /** The file position of each entry from `terms.baseIndex + 1` on: segment ordinal × 2^32 + offset. */
   readonly positions: number[] = []
   hardState: HardState = { term: 0, votedFor: undefined, commit: 0 }
-  /** The position in the latest snapshot record. */
+  /** The index and term of the latest snapshot that the log has recorded. */
   snapshot: SnapshotPosition | undefined
 
   /** Initializes the base from the first segment's header. A `previousTerm` of 0 means unknown. */
@@ -96,7 +96,7 @@ export class LogReplayState {
     this.positions.length = 0
   }
 
-  /** Positions of the entries after `index`. */
+  /** The file positions of the entries after `index`. */
   positionsAfter(index: number): readonly number[] {
     return this.positions.slice(Math.max(0, index - this.terms.baseIndex))
   }

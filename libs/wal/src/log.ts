@@ -137,7 +137,7 @@ export class DurableLog implements Log {
     return this.#terms.lastIndex
   }
 
-  /** Once true, the recovered entries can no longer be read. */
+  /** Whether the log was written to since it was opened. The recovered entries can then no longer be read. */
   get hasAppended(): boolean {
     return this.#hasAppended
   }
@@ -300,7 +300,7 @@ export class DurableLog implements Log {
     roomBytes: number,
     totalBytes: number,
   ): void {
-    // Each cut may leave half a segment unused, so require twice the batch's size.
+    // Starting a new segment may leave half of the old one unused, so require twice the batch's size.
     const wantedBytes = 2 * totalBytes + this.#deps.segmentSizeBytes
     if (this.#deps.disk.freeBytes(this.#folder) < wantedBytes) throw this.#noSpace(wantedBytes)
     let [from, bytes] = [0, 0]

@@ -28,7 +28,7 @@ export type SnapshotSizeAndChecksum = {
   readonly checksum: number
 }
 
-/** An encoded header, and the totals that include what it describes. */
+/** An encoded file header or part header, and the file's running totals up to and including that part. */
 type EncodedHeader = { readonly bytes: Uint8Array; readonly sum: SnapshotSizeAndChecksum }
 
 export function encodeSnapshotHeader(at: SnapshotPosition): EncodedHeader {
@@ -76,7 +76,7 @@ const addPart = (part: Uint8Array, sum: SnapshotSizeAndChecksum): SnapshotSizeAn
 const partSeal = (header: Uint8Array, sum: SnapshotSizeAndChecksum): number =>
   crc32(header, 0, 12, (sum.seed ^ sum.parts) >>> 0)
 
-/** A byte range that the reader requests. The answer is shorter at the end of the file. */
+/** A byte range that the snapshot reader asks its caller to read. The result may be short at the end of the file. */
 export type FileRangeRequest = { readonly position: number; readonly lengthBytes: number }
 
 /** The result of verifying a snapshot file. */

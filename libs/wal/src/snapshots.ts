@@ -33,7 +33,7 @@ const flushEveryBytes = 8 * 1024 * 1024
 
 /**
  * The snapshots of a data directory. Creates nothing until the first is written.
- * Each writer has a file of its own: a member may write the same snapshot that it is being sent.
+ * Each writer has its own temporary file, because a member may take a snapshot while it receives the same one.
  *
  * Errors of its calls: `wal/no-space`, `wal/snapshot-failed` (no such snapshot, the disk failed, or it is damaged),
  * `wal/newer-version`. None of them harms the log.

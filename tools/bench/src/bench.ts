@@ -6,11 +6,11 @@ export type BenchContext = {
   readonly root: string
   /** The parent of the data directories. It determines which disk is measured. */
   readonly folder: string
-  /** A line of progress, to standard error. */
+  /** Prints a progress line to standard error. */
   readonly say: (line: string) => void
 }
 
-/** When, on what machine and which commit a report was made. */
+/** The heading of a report: title, date, commit and hardware. */
 export function reportHead(title: string, nowMs: number, commit: string): string {
   const [first] = cpus()
   const machine = `${cpus().length} × ${first?.model.trim() ?? 'unknown processor'}, ${Math.round(totalmem() / 2 ** 30)} GiB, ${type()}, Node ${process.versions.node}`

@@ -9,7 +9,7 @@ export type ProcessFigures = {
   readonly rssBytes: number
 }
 
-/** Linux counts in hundredths on every machine that Node runs on. */
+/** USER_HZ, the unit of CPU times in /proc. It is 100 on every architecture that Node supports. */
 const ticksPerSecond = 100
 
 export function processFigures(pid: number): ProcessFigures {
@@ -22,7 +22,7 @@ export function processFigures(pid: number): ProcessFigures {
 }
 
 function cpuSeconds(file: string): number {
-  // The name in parentheses may hold anything; the fields after it are numbers.
+  // The command name, in parentheses, may contain spaces and parentheses, so split only the text after it.
   const text = readFileSync(file, 'utf8')
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond

@@ -1,6 +1,6 @@
 /**
- * Causes each failure that the guide describes, once. The members must report it, the others must keep working, and the
- * cluster must recover.
+ * Causes each store failure that docs/operating.md describes, once. The affected members must report it, the others
+ * must keep working, and the cluster must recover.
  */
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,7 +12,7 @@ import { otherBuild, raiseFormat } from './other-build.ts'
 import type { Scene } from './run.ts'
 
 type BadScene = Scene & {
-  /** How far a member falls behind. */
+  /** The number of log entries that a member misses in the scenario `behind`. */
   readonly entries: number
 }
 

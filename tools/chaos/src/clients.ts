@@ -1,4 +1,4 @@
-/** The mixed load: clients at every member that write, swap, read and watch the same few keys, and note all that they see. */
+/** The workload: clients on every member write, compare-and-swap, read and watch a few keys, and record a history. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '@cluster/lab/overlay'
 import type { Random } from '@cluster/prelude'
@@ -59,7 +59,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
       if (choice < 0.4) await write(member, key, { timeoutMs })
       else if (choice < 0.6) await write(member, key, { expected: heard.get(key), timeoutMs })
       else if (choice < 0.9) await read(member, key)
-      // These are not in the history. They count when the members compare their hashes.
+      // Queue requests are not recorded in the history. They are checked when the members compare state hashes.
       else if (choice < 0.99)
         await member.ask('POST', `${key}-queue`, `ttl=2&value=${'x'.repeat(random.next() * 4000)}`)
       else await member.ask('DELETE', `${key}-queue?recursive=true`)
@@ -67,7 +67,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
     }
   }
 
-  /** Follows one key, and asks another member for each change. */
+  /** Watches one key, sending each successive watch request to the next member. */
   const watch = async (key: string): Promise<void> => {
     let from = 1
     const next = async (member: Member): Promise<Outcome> => {

@@ -13,7 +13,7 @@ export type Outcome =
   | { readonly kind: 'read'; readonly index: number; readonly saw: Version | undefined }
   /** The key had another value than `expected`. */
   | { readonly kind: 'refused'; readonly index: number; readonly found: string }
-  /** The first change from an index on. */
+  /** A watch result: `saw` is the first change at or after index `from`. */
   | { readonly kind: 'watched'; readonly from: number; readonly saw: Version }
   /** No answer, or an error: a write may or may not happen. `isTimeout`: the member answered `request timed out`. */
   | { readonly kind: 'unknown'; readonly isTimeout?: boolean }
@@ -30,7 +30,7 @@ export type Operation = {
   readonly outcome: Outcome
 }
 
-/** An operation in the order: a write at its index, others behind the write that they follow. */
+/** An operation and its position in the linearization: a write's store index, or a fraction between two indexes. */
 type Placed = { readonly operation: Operation; readonly place: number }
 type Complain = (what: string, ...operations: readonly Operation[]) => void
 
@@ -54,16 +54,16 @@ export function checkHistory(history: readonly Operation[]): readonly string[] {
   return wrong
 }
 
-/** The bounds of "Writes that fail" in docs/operating.md, from the moment at which the client saw the failure. */
+/** How long after a client saw a write fail it may still be applied: docs/operating.md, "Writes that fail". */
 export const lateAfterMs = { timeout: 3000, hangUp: 12_000 } as const
 
 /**
- * Returns one line per failed write that was applied after a write that began more than `lateAfterMs` after the failure.
- * Such a history is still linearizable.
+ * Returns one line per failed write that was applied more than `lateAfterMs` after its failure, as shown by the start
+ * times of the writes ordered before it. Such a history is still linearizable.
  */
 export function findLateWrites(history: readonly Operation[]): readonly string[] {
   const writes = placeWrites(history, () => undefined)
-    // The others are placed only by an upper bound.
+    // Keep only writes whose exact index is known; a fractional position is just an upper bound.
     .filter(({ place }) => Number.isInteger(place))
     .sort((one, other) => one.place - other.place)
   const late: string[] = []

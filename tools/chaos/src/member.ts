@@ -6,17 +6,17 @@ import { fileURLToPath } from 'node:url'
 import { type Namespace, type RunningProgram, startProgram, until } from '@cluster/lab/overlay'
 import { assert } from '@cluster/prelude'
 
-/** A file of the project. */
+/** The absolute path of a file in the repository. */
 export const projectFile = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
 export const builtKvd = projectFile('apps/kvd/dist')
 export const memberNumbers = [1, 2, 3] as const
 export const addressOf = (number: number): string => `10.79.0.${number}`
 export const electionMs = 1000
 
-/** Status 0: no answer. */
+/** An HTTP response with its `X-Etcd-Index`. Status 0 means that no response came. */
 export type Answer = { readonly status: number; readonly index: number; readonly body: string }
 
-/** `GET /status`. */
+/** The response body of `GET /status`. */
 type Status = {
   readonly member: string
   readonly leader?: string
@@ -122,11 +122,11 @@ export class Member {
     return JSON.parse((await this.ask('GET', '/status')).body)
   }
 
-  /** Waits until it acknowledges a write. */
+  /** Waits until the member acknowledges a write. */
   async takesWrites(): Promise<void> {
     await until(() => this.ask('PUT', '/v2/keys/probe'), {
       what: `a write at ${this.name}`,
-      // It may have a large snapshot to read, on a busy machine.
+      // The member may have to read a large snapshot first, which is slow on a busy machine.
       timeoutMs: 300_000,
       is: ({ status }) => {
         if (this.program.hasEnded()) throw new Error(`${this.name} has ended:\n${this.program.log().slice(-1000)}`)
@@ -140,7 +140,7 @@ export class Member {
     this.#logRead = this.program.log().length
   }
 
-  /** Waits for a line in its log, and gives it. */
+  /** Waits for a matching line in the member's log, and returns it. */
   async logs(pattern: RegExp): Promise<string> {
     const lines = await until(() => this.program.log().slice(this.#logRead).split('\n'), {
       what: `${pattern} in the log of ${this.name}`,
@@ -149,7 +149,7 @@ export class Member {
     return `${this.name}: ${lines.find((line) => pattern.test(line))}`
   }
 
-  /** Waits for a problem in its status and in its log, and gives the line. */
+  /** Waits for a matching problem in the member's status and log, and returns the log line. */
   async reports(pattern: RegExp): Promise<string> {
     await until(() => this.status(), {
       what: `${pattern} in the status of ${this.name}`,
@@ -164,7 +164,7 @@ export class Member {
     return line === undefined ? this.logs(pattern) : `${this.name}: ${line}`
   }
 
-  /** Waits until it has ended with a failure, and gives the line that says why. */
+  /** Waits until the member logs a matching line and exits with code 1, and returns the line. */
   async failsWith(pattern: RegExp): Promise<string> {
     const line = await this.logs(pattern)
     await until(this.program.hasEnded, { what: `the end of ${this.name}`, is: Boolean })

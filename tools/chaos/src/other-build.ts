@@ -14,7 +14,7 @@ export const raiseFormat =
       (_, before, version) => `${before}${Number(version) + by}`,
     )
 
-/** Makes the copy below `parent`, and gives its folder. */
+/** Copies the kvd build below `parent`, applies the edits, and returns the folder of the copy. */
 export function otherBuild(parent: string, ...edits: readonly Edit[]): string {
   const folder = mkdtempSync(join(parent, 'build-'))
   cpSync(builtKvd, folder, { recursive: true })

@@ -9,7 +9,7 @@ type Blow = {
   readonly name: string
   readonly begin: (leader: Member, others: readonly Member[], cluster: Cluster) => unknown
   readonly end: (leader: Member, cluster: Cluster) => unknown
-  /** The fault lasts this much longer, so that a write that failed at its start would be late at its end. */
+  /** Extends the fault beyond `lateAfterMs`, so that a failed write that is applied after it counts as late. */
   readonly extraMs?: number
 }
 

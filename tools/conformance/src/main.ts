@@ -1,4 +1,4 @@
-/** `npm run conformance -- NAME`: our programs beside the real ones. */
+/** `npm run conformance -- NAME`: compares kvd with etcd, or kills it under load to look for lost writes. */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { allowedDifferences } from './differential/allowed.ts'

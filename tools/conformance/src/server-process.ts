@@ -13,7 +13,7 @@ export type ServerProcess = AsyncDisposable & {
   readonly host: string
   readonly port: number
   readonly dataDirectory: string
-  /** What it has written to standard error. */
+  /** The server's standard error output so far. */
   readonly log: () => string
   /** Sends SIGTERM or the given signal, and waits for the process to exit. */
   readonly stop: (signal?: NodeJS.Signals) => Promise<void>
@@ -42,7 +42,7 @@ export type StartOptions = {
   readonly until?: 'writable' | 'published'
 }
 
-/** Debian's etcd 3.4 with its v2 API, and our kvd as it was built; `root` is the project. */
+/** The commands that start Debian's etcd 3.4 with its v2 API, and the built kvd; `root` is the repository root. */
 export const etcdCommand: readonly string[] = ['etcd', '--enable-v2']
 export const kvdCommand = (root: string): readonly string[] => [process.execPath, join(root, 'apps/kvd/dist/kvd.cjs')]
 
@@ -72,7 +72,7 @@ export async function startCluster(
   throw started.find((one) => one.status === 'rejected')?.reason
 }
 
-/** Starts it and waits until it has published itself and takes writes. Member name: `n0`, in a cluster `n1` and so on. */
+/** Starts a server and waits until it is ready (see `until`). Members are named `n0`, `n1` and so on. */
 export async function startServer({
   command,
   folder,

@@ -1,6 +1,6 @@
 /**
- * A tour of the store with Debian's own etcdctl (v2 commands): each command is given to both servers, and what it
- * prints, and how it ends, must be the same.
+ * Runs a fixed list of v2 commands with Debian's etcdctl against both kvd and etcd. The output and the exit code of
+ * each command must be the same.
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -146,7 +146,7 @@ async function walk(server: ServerProcess, folder: string): Promise<readonly str
       continue
     }
     results[at] = await ended
-    // etcd calls itself unhealthy when its disk takes a second.
+    // Retry, because etcd reports itself unhealthy whenever its disk stalls for a second.
     for (let left = 20; left > 0 && results[at]?.includes('cluster is unhealthy'); left -= 1) {
       results[at] = await run(server, folder, stop)
     }

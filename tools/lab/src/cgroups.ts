@@ -1,5 +1,5 @@
 /**
- * The cgroups of the lab's parts, on hosts with a unified or a hybrid hierarchy. Every process of a machine stays in
+ * The lab's cgroups, on hosts with a unified or a hybrid hierarchy. Every process of a machine stays in
  * its cgroup, so the lab can be killed without tracking PIDs.
  */
 
@@ -16,7 +16,7 @@ export type CgroupHost =
 /**
  * Which hierarchies this host has, from the text of `/proc/self/mounts`.
  *
- * @throws LabError `lab/requirements` when there is none a systemd machine could live in
+ * @throws LabError `lab/requirements` if no hierarchy can host a systemd machine
  */
 export function detectCgroups(mounts: string): CgroupHost {
   const entries = mounts
@@ -123,7 +123,7 @@ export async function removeGroup(host: CgroupHost, group: string): Promise<void
       for (const folder of groupFolders(host, group)) for (const inner of foldersDeepestFirst(folder)) rmdirSync(inner)
       return true
     },
-    // A group stays busy for a moment after its last process.
+    // rmdir fails with EBUSY for a moment after the last process has exited.
     { what: `the group ${group} removed`, timeoutMs: 10_000, everyMs: 20, is: (done) => done },
   )
 }

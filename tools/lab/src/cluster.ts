@@ -1,5 +1,5 @@
 /**
- * A lab in which each machine runs fleetd on one store: what `npm run lab -- 3`, the demonstration and the scenarios use.
+ * A lab whose machines all run fleetd on one store. Used by `npm run lab -- 3`, the demo and the end-to-end tests.
  */
 
 import { cpSync, existsSync } from 'node:fs'
@@ -58,7 +58,7 @@ export type ClusterOptions = {
   readonly configuration?: readonly string[]
 }
 
-/** Where the machines' fleetd listens, inside. */
+/** The path of fleetd's API socket inside each machine. */
 export const fleetSocket = '/run/fleet.sock'
 
 /**
@@ -196,7 +196,7 @@ function prepare(
   ensureDirectory(folder)
   // Copies, so that a build does not change what a running lab boots.
   for (const program of [programs.fleetd, programs.fleetctl, programs.kvd, programs.kvctl, programs.flanneld]) {
-    // Parts of a program lie in files beside it.
+    // Copy the whole folder, because a program loads its workers from files next to it.
     cpSync(dirname(program), folder, { recursive: true })
   }
   cpSync(programs.examples, `${folder}/examples`, { recursive: true })
@@ -233,7 +233,7 @@ function prepare(
   })
 }
 
-/** The link needs its address before anything that talks; there is no network daemon in the machines. */
+/** A unit that sets the machine's IP address early in boot, because the machines run no network daemon. */
 export const networkUnit = (address: string): string => `[Unit]
 Description=Address of this machine in the lab
 DefaultDependencies=no
@@ -277,7 +277,7 @@ const scriptFor = (program: string): string => `#!/bin/sh
 exec /usr/local/bin/node /opt/cluster/${program}.cjs "$@"
 `
 
-/** Where a machine finds the store, or how it keeps it with the others. */
+/** The fleet.conf lines that make a machine a client of the store, or one of its members. */
 function storeSettings(store: StoreKind, { address }: MachineIdentity, count: number): readonly string[] {
   if (store !== 'machines') return [`etcd_servers = "${storeUrl}"`]
   // One or three members, because two are less available than one.
@@ -295,7 +295,7 @@ function storeSettings(store: StoreKind, { address }: MachineIdentity, count: nu
 const renderConfiguration = (identity: MachineIdentity, more: readonly string[]): string =>
   [`public_ip = "${identity.address}"`, `metadata = "${renderMetadata(identity.metadata)}"`, ...more, ''].join('\n')
 
-/** What a unit may want to know of its machine: the units in examples/ read it by EnvironmentFile=. */
+/** The content of /etc/cluster.env, which the units in examples/ read with EnvironmentFile=. */
 const machineEnvironment = (identity: MachineIdentity): string =>
   `CLUSTER_ADDRESS=${identity.address}\nCLUSTER_STORE=${storeUrl}\n`
 

@@ -36,7 +36,7 @@ export type LabContext = {
 
 type LabCommand = CommandEntry<LabContext>
 
-/** `lab 3` is `lab up 3`. */
+/** Expands the shorthand `lab 3` to `lab up 3`. */
 export const spelledOut = (argv: readonly string[]): readonly string[] =>
   /^\d+$/.test(argv[0] ?? '') ? ['up', ...argv] : argv
 
@@ -80,7 +80,7 @@ const storeActs = {
 
 const isStoreAct = (word: string | undefined): word is keyof typeof storeActs => word !== undefined && word in storeActs
 
-/** The whole command line; `lab --help` is made of it. */
+/** The declaration of all `lab` commands, from which `lab --help` is generated. */
 export const labCommandLine: CommandLine<LabContext> = {
   program: 'lab',
   version: '0.1.0',

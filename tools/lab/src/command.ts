@@ -1,5 +1,5 @@
 /**
- * Programs of the host, run to their end. Output is bounded, so that a chatty program cannot eat the memory.
+ * Runs host programs to completion. The captured output is limited in size, to bound memory use.
  */
 import { spawn } from 'node:child_process'
 import { LabError } from './errors.ts'
@@ -7,7 +7,7 @@ import { LabError } from './errors.ts'
 const outputBytesMax = 16 * 1024 * 1024
 
 export type CommandResult = {
-  /** The exit code; 128 plus the signal's number when a signal ended it, as a shell says it. */
+  /** The exit code; 128 plus the signal's number when a signal ended the program, as in a shell. */
   readonly code: number
   readonly stdout: string
   readonly stderr: string
@@ -17,7 +17,7 @@ export type CommandOptions = {
   readonly input?: string | undefined
   /** SIGKILL after this long; the result then has code 137. */
   readonly timeoutMs?: number | undefined
-  /** Ends the program with all that it started, and rejects when they have ended. */
+  /** Aborting sends SIGTERM to the program's process group; the call rejects after the program has exited. */
   readonly signal?: AbortSignal | undefined
   readonly env?: NodeJS.ProcessEnv | undefined
   readonly cwd?: string | undefined
@@ -76,7 +76,7 @@ export function runCommand(
 /**
  * Runs a program that must succeed and gives its stdout.
  *
- * @throws LabError `lab/command-failed` with what the program said
+ * @throws LabError `lab/command-failed` with the last lines of the program's output
  */
 export async function runOrThrow(file: string, args: readonly string[], options: CommandOptions = {}): Promise<string> {
   const result = await runCommand(file, args, options)

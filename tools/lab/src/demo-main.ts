@@ -1,6 +1,6 @@
 /**
- * The demonstration on real machines: wiring only. `--exit` pulls a plug and ends; without it the cluster stays up until
- * Ctrl-C. `--etcd` takes Debian's etcd for its store instead of ours, without certificates.
+ * Entry point of the demo on systemd machines. `--exit` cuts one machine's power and then exits; otherwise the cluster
+ * stays up until Ctrl-C. `--etcd` uses Debian's etcd as the store, without certificates.
  */
 import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'

@@ -15,37 +15,37 @@ const announcementTtlSeconds = 6
 const aims = { startMs: 500, moveMs: 12_000 } as const
 
 export type StageMachine = {
-  /** As the prompt shows it. */
+  /** The name shown in the demo's shell prompt. */
   readonly name: string
   readonly address: string
 }
 
-/** Three machines and their store, whatever they are made of. */
+/** The cluster that the demo runs on: three machines and a store, either systemd containers or local processes. */
 export type DemoStage<Machine extends StageMachine> = {
   readonly machines: readonly Machine[]
   /** Runs fleetctl with these arguments, the example units in the working directory. */
   readonly fleetctl: (args: readonly string[], on: Machine) => Promise<CommandResult>
-  /** Where to look when a command failed there. */
+  /** The error hint for a command that failed on this machine. */
   readonly hint: (on: Machine) => string
-  /** The machines on which the unit is active now, of those that can be asked. */
+  /** The reachable machines on which the unit is active now. */
   readonly activeOn: (unit: string) => Promise<readonly Machine[]>
   /** The clock of `becameActiveMs` and of `lose`. */
   readonly nowMs: () => number
   readonly becameActiveMs: (unit: string, on: Machine) => Promise<number>
   /** The values below a directory of the store, by the last part of their keys; empty while it is not there. */
   readonly valuesBelow: (directory: string) => Promise<ReadonlyMap<string, string>>
-  /** What the address answers, asked from a machine that is up. */
+  /** Fetches the URL from a running machine, and returns the response body. */
   readonly fetchText: (url: string) => Promise<string>
   /** Kills a machine without warning, and resolves with the time. */
   readonly lose: (machine: Machine) => Promise<number>
-  /** The same machine again, after `lose`; resolves when the others list it. */
+  /** Restarts a machine after `lose`; resolves when the other machines list it. */
   readonly bringBack: (machine: Machine) => Promise<void>
   readonly words: {
-    /** `Power cut on node1` */
+    /** The heading for the loss of a machine, such as `Power cut on node1`. */
     readonly lost: (name: string) => string
-    /** `power cut`, as the table of figures has it. */
+    /** The label of the loss in the table of timings, such as `power cut`. */
     readonly figure: string
-    /** `the power cut`, as in "4.8 s after …". */
+    /** The words that complete "4.8 s after …", such as `the power cut`. */
     readonly event: string
   }
 }
@@ -58,11 +58,11 @@ type Telling<Machine extends StageMachine> = {
   readonly paint: TerminalColors
   readonly say: (text?: string) => void
   readonly heading: (text: string) => void
-  /** Types a command on a machine, the first unless given, and shows what it prints, once that `isReady`. */
+  /** Runs a command on a machine (default: the first) until its output passes `isReady`, and prints both. */
   readonly type: (command: string, on?: Machine, isReady?: (output: string) => boolean) => Promise<void>
 }
 
-/** A line that opens a chapter. */
+/** Prints a section heading of the demo. */
 export const sayHeading = (io: Io, text: string): void => {
   io.stdout.write(`\n${createTerminalColors(io.stdout, io.env).bold(`== ${text}`)}\n`)
 }
@@ -129,7 +129,7 @@ async function startOne<M extends StageMachine>(telling: Telling<M>): Promise<nu
   return startMs
 }
 
-/** A server is stopped: its sidekick takes the announcement out of the store. */
+/** Stops web@2, and shows that its service discovery key disappears from the store. */
 async function stopOne<M extends StageMachine>(telling: Telling<M>): Promise<void> {
   const { stage, paint, say, heading, type, signal } = telling
   heading(`Stop a server: its announcement ends with it (TTL ${announcementTtlSeconds} s)`)
@@ -146,7 +146,7 @@ async function stopOne<M extends StageMachine>(telling: Telling<M>): Promise<voi
   await announced(telling, ['1', '2'])
 }
 
-/** The machine of web@1 is lost with all that runs on it, and comes back later. Gives how long web@1 was away. */
+/** Kills the machine that runs web@1, and restarts it later. Returns the downtime of web@1. */
 async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<number> {
   const { stage, paint, say, heading, type, signal } = telling
   const lost = await runningPlace(telling, 'web@1.service')
@@ -173,7 +173,7 @@ async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<num
   await everyMachineRuns(telling, 'monitor.service')
   const tookMs = stage.nowMs() - returnedMs
   say(`  ${lost.name} runs its global unit ${paint.good(`${seconds(tookMs)} s`)} later; web@1 stays.`)
-  // The machine tells the store a moment after the unit is active.
+  // The agent publishes the state shortly after the unit becomes active, so wait until the list shows it.
   const hasAll = (list: string): boolean =>
     list.match(/^monitor\.service.*\sactive$/gm)?.length === stage.machines.length
   await type('fleetctl list-units --fields unit,machine,active', lost, hasAll)
@@ -223,7 +223,7 @@ function typist<M extends StageMachine>(
   }
 }
 
-/** The one machine that runs the unit, as soon as there is exactly one among those that count. */
+/** Waits until exactly one machine of `among` runs the unit, and returns that machine. */
 async function runningPlace<M extends StageMachine>(
   { stage, signal }: Telling<M>,
   unit: string,
@@ -232,7 +232,7 @@ async function runningPlace<M extends StageMachine>(
   const look = async (): Promise<readonly M[]> => (await stage.activeOn(unit)).filter((one) => among.includes(one))
   const [place] = await until(look, {
     what: `${unit} active on one machine`,
-    // The demonstration prints how long this took.
+    // Poll often, because the demo prints how long this took.
     everyMs: 50,
     is: ({ length }) => length === 1,
     signal,
@@ -252,7 +252,7 @@ async function everyMachineRuns<M extends StageMachine>({ stage, signal }: Telli
 const announcements = <M extends StageMachine>(stage: DemoStage<M>): Promise<ReadonlyMap<string, string>> =>
   stage.valuesBelow('/services/web')
 
-/** Where the instances say they serve, once all of them have said it. */
+/** Waits until all instances have registered their URLs in the store, and returns the URLs by instance. */
 const announced = <M extends StageMachine>(
   { stage, signal }: Telling<M>,
   instances: readonly string[],

@@ -13,7 +13,7 @@ import { until } from './until.ts'
 export type LabDemoOptions = DemoOptions & {
   readonly names: LabNames
   readonly programs: Programs
-  /** Ends by pulling a plug instead of staying up. */
+  /** Whether the demo ends with a power cut of one machine, instead of staying up. */
   readonly cutsPower: boolean
   /** If undefined, the machines run the store together, and join with a token. */
   readonly store: StoreKind | undefined
@@ -22,7 +22,7 @@ export type LabDemoOptions = DemoOptions & {
 /** A machine of the lab; `name` is its host name, `label` what the lab calls it. */
 type LabMachine = StageMachine & { readonly label: string }
 
-/** Runs the demonstration in a lab that the caller takes down. Throws when any of it did not happen. */
+/** Runs the demonstration in a lab that the caller takes down. Throws if a step fails. */
 export async function demonstrate(options: LabDemoOptions): Promise<void> {
   const { names, programs, io, signal, cutsPower, store } = options
   sayHeading(io, 'Three machines, each with its own systemd, one store, a fleetd on each')
@@ -48,7 +48,7 @@ function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): 
   const [first] = machines
   const fleetctl: DemoStage<LabMachine>['fleetctl'] = (args, { label }) =>
     lab.exec(label, ['sh', '-c', 'cd /opt/cluster/examples && exec fleetctl "$@"', 'fleetctl', ...args], {})
-  /** A machine that is up, for questions that any can answer. */
+  /** The name of any running machine. */
   const asked = async (): Promise<string> => {
     const { machines: all } = await lab.status()
     return all.find(({ condition }) => condition === 'up')?.name ?? 'm1'
@@ -88,7 +88,7 @@ function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): 
   }
 }
 
-/** Only machines reach a store with certificates. */
+/** Lists keys from inside a machine, because the store requires a machine's client certificate. */
 async function listAsMachine(lab: Lab, machine: string, directory: string): Promise<readonly StoredKey[]> {
   const get = `
     const [ca, cert, key] = ['ca.crt', 'machine.crt', 'machine.key'].map((name) => require('fs').readFileSync(name))
@@ -97,7 +97,7 @@ async function listAsMachine(lab: Lab, machine: string, directory: string): Prom
   return leavesOf(JSON.parse(await lab.run(machine, ['sh', '-c', script, get, directory])).node)
 }
 
-/** What to do with a cluster that stays up. */
+/** The help text with commands to try while the demo cluster is up. */
 export const tryNext = (lab: string): string => `
 The cluster stays up until Ctrl-C. In another terminal:
 

@@ -1,4 +1,4 @@
-/** Programs of the host that belong to a lab: in its network, each in a cgroup of its own, ended with it. */
+/** Runs host programs in a lab's network namespace, each in its own cgroup, so that they end with the lab. */
 import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { type CgroupHost, createGroup, groupFolders } from './cgroups.ts'
@@ -13,7 +13,7 @@ export type HostProgram = {
   readonly logFile: string
 }
 
-/** Starts it, and leaves it running when this process ends. */
+/** Starts the program detached, so that it outlives this process. */
 export function startHostProgram(
   host: CgroupHost,
   names: LabNames,

@@ -75,13 +75,13 @@ export type Lab = {
   readonly exec: (machine: string, command: readonly string[], options?: ExecOptions) => Promise<CommandResult>
   /** Runs a command inside that must succeed, and gives its stdout. */
   readonly run: (machine: string, command: readonly string[], options?: ExecOptions) => Promise<string>
-  /** Where the host reaches a path inside a machine that is up. */
+  /** Translates a path inside a running machine to a path on the host. */
   readonly pathInto: (machine: string, path: string) => string
   /** Cuts the machine's power, and returns the time in monotonic milliseconds. */
   readonly kill: (machine: string) => Promise<number>
-  /** Boots a machine that is down, with the identity and the binds it had. */
+  /** Boots a machine that is down, with its previous identity and bind mounts. */
   readonly boot: (machine: string) => Promise<void>
-  /** Shuts down in order and boots again. Only bound folders survive. */
+  /** Shuts the machine down gracefully and boots it again. Only bind-mounted folders keep their content. */
   readonly reboot: (machine: string) => Promise<void>
   readonly freeze: (machine: string) => Promise<void>
   readonly thaw: (machine: string) => Promise<void>
@@ -121,7 +121,7 @@ export type LabPlan = {
  */
 export async function bringUp(names: LabNames, plan: LabPlan, progress: Progress, signal?: AbortSignal): Promise<Lab> {
   const host = hostCgroups()
-  // Written ahead of everything it names: a crash from here on leaves nothing that takeDown cannot find.
+  // Write the state file before creating anything, so that `takeDown` can clean up after a crash at any later point.
   writeState(names, { format: 1, lab: names.lab, ...plan })
   const startMs = performance.now()
   progress.step('network …')
@@ -151,7 +151,7 @@ export async function bringUp(names: LabNames, plan: LabPlan, progress: Progress
 }
 
 /**
- * The lab of that name, as it is up now.
+ * Opens the running lab of that name.
  *
  * @throws LabError `lab/not-up`
  */
@@ -230,7 +230,7 @@ export function openLab(names: LabNames): Lab {
   }
 }
 
-/** What a lab is doing now. */
+/** The current condition of the store and of each machine. */
 async function statusOf(host: CgroupHost, names: LabNames, state: LabState): Promise<LabStatus> {
   const condition = async (machine: string): Promise<MachineCondition> => {
     if (leaderOf(host, names, machine) === undefined) return 'down'
@@ -256,8 +256,8 @@ async function statusOf(host: CgroupHost, names: LabNames, state: LabState): Pro
 }
 
 /**
- * Removes a lab with everything it made: processes, mounts, links, folders. Needs its name only, so it works after a
- * crash at any point, and twice.
+ * Removes a lab with everything it made: processes, mounts, links, folders. Needs only the name, so it works after a
+ * crash at any point, and is idempotent.
  *
  * @returns whether there was anything to remove
  */
@@ -271,7 +271,7 @@ export async function takeDown(names: LabNames, progress: Progress): Promise<boo
     .flatMap((folder) => (existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : []))
     .filter((entry) => entry.isDirectory())
     .map((entry) => entry.name)
-  // A frozen part must be thawed by itself: thawing the group above does not reach it.
+  // Thaw each child cgroup separately: thawing the parent does not thaw a child that was frozen directly.
   for (const part of new Set(machines)) await thawGroup(host, `${names.cgroup}/${part}`)
   const left = processesOf(host, names.cgroup).length
   await killGroup(host, names.cgroup)
@@ -285,7 +285,7 @@ export async function takeDown(names: LabNames, progress: Progress): Promise<boo
   return true
 }
 
-/** Whether the lab belongs to a process that still runs (a demonstration, a scenario run). */
+/** The PID of the running process that owns the lab, such as a demo or a test run; undefined if there is none. */
 export function ownerOf(names: LabNames): number | undefined {
   const owner = existsSync(names.stateFile) ? readState(names)?.ownerPid : undefined
   return owner !== undefined && existsSync(`/proc/${owner}`) ? owner : undefined
@@ -303,6 +303,6 @@ function removeIfEmpty(folder: string): void {
   try {
     rmdirSync(folder)
   } catch {
-    // Another lab lives in it.
+    // The folder still holds another lab.
   }
 }

@@ -24,7 +24,7 @@ import { until } from './until.ts'
 export type LocalPrograms = {
   readonly fleetd: string
   readonly fleetctl: string
-  /** A store that is no part of the cluster. Default: the machines keep it together. */
+  /** The URL of an external store. Default: the three machines are the store's members. */
   readonly storeUrl?: string | undefined
   readonly examples: string
 }
@@ -32,14 +32,14 @@ export type LocalPrograms = {
 /** One machine of the cluster: a fleetd, its supervisor and its units. */
 export type LocalMachine = {
   readonly name: string
-  /** Everything of the machine lies in it. */
+  /** The folder that holds all of the machine's files. */
   readonly folder: string
   /** A loopback address that no other machine of the cluster has. */
   readonly address: string
   readonly socket: string
-  /** Where its part of the store serves etcd's v2 API. */
+  /** The etcd v2 URL of this machine's store member, or of the external store. */
   readonly storeUrl: string
-  /** Its certificates; undefined where the store is no part of the cluster. */
+  /** The folder with the machine's certificates; undefined with an external store. */
   readonly trustFolder?: string | undefined
   /** fleetd's `process_dir`. */
   readonly processFolder: string
@@ -172,7 +172,7 @@ export async function takeDownLocal(folder: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true })
 }
 
-/** The cluster in a folder, as far as its machines are concerned. */
+/** Reads the description of an existing cluster from `cluster.json` in its folder. */
 export function openLocal(folder: string): LocalCluster {
   try {
     const parsed: unknown = JSON.parse(readFileSync(join(folder, 'cluster.json'), 'utf8'))
@@ -192,7 +192,7 @@ const isCluster = (value: unknown): value is LocalCluster =>
   'machines' in value &&
   Array.isArray(value.machines)
 
-/** What a program must be given to speak with this cluster: fleetctl by its variables, others by those of the store. */
+/** The environment in which fleetctl connects to the given machine of this cluster. */
 export const fleetctlEnvironment = ({ machines }: LocalCluster, { socket }: LocalMachine): Record<string, string> => ({
   ...cleanEnvironment(),
   FLEETCTL_ENDPOINT: `unix://${socket}`,
@@ -204,7 +204,7 @@ export async function listedMachines(machine: LocalMachine): Promise<readonly st
   return namesIn(await fleetGet(machine, '/fleet/v1/machines'), 'machines', 'id')
 }
 
-/** IDs of the machines on which the unit is active, as a machine's fleetd has heard. */
+/** IDs of the machines on which the unit is active, according to the fleetd of `asked`. */
 export async function activeOn(asked: LocalMachine, unit: string): Promise<readonly string[]> {
   const answer = await fleetGet(asked, `/fleet/v1/state?unitName=${encodeURIComponent(unit)}`)
   return namesIn(answer, 'states', 'machineID', (state) => state['systemdActiveState'] === 'active')
@@ -214,7 +214,7 @@ export async function activeOn(asked: LocalMachine, unit: string): Promise<reado
 export const machineIdOf = (machine: LocalMachine): string => readFileSync(machineIdFile(machine), 'utf8').trim()
 const machineIdFile = ({ folder }: LocalMachine): string => join(folder, 'state', 'machine-id')
 
-/** What a machine's part of the store answers to a `GET`, as JSON. */
+/** Sends a GET to the machine's store URL, and returns the parsed JSON response. */
 export function askStore({ storeUrl, trustFolder }: LocalMachine, path: string): Promise<unknown> {
   const file = (name: string): Buffer | undefined =>
     trustFolder === undefined ? undefined : readFileSync(join(trustFolder, name))
@@ -263,7 +263,7 @@ const isRecord = (value: unknown): value is Record<string, unknown> => typeof va
 
 const configurationOf = ({ folder }: LocalMachine): string => join(folder, 'fleet.conf')
 
-/** Where a unit finds `node`, and what else a computer has. */
+/** The PATH of units: the folder of this `node`, then the usual system folders. */
 const searchPath = `${dirname(process.execPath)}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`
 
 /** `fleetctl cluster init` takes three ports in a row: for the store, its members, and machines that join. */
@@ -274,7 +274,7 @@ const portAfter = ({ storeUrl }: LocalMachine, count: number): string => {
 export const peerUrlOf = (machine: LocalMachine): string => portAfter(machine, 1)
 const joinUrlOf = (machine: LocalMachine): string => portAfter(machine, 2)
 
-/** This machine's part of the store that they keep together. */
+/** The fleet.conf lines that make this machine a member of the store. */
 const storeSettings = (machine: LocalMachine, machines: readonly LocalMachine[]): readonly string[] => [
   `trust_dir = "${machine.trustFolder}"`,
   `store_dir = "${machine.folder}/store"`,
@@ -297,7 +297,7 @@ function trustCommands({ fleetctl }: LocalPrograms, signal: AbortSignal) {
     const files = ['--config', configurationOf(machine), '--dir', machine.folder]
     return runOrThrow(process.execPath, [fleetctl, ...words, ...files], { env: cleanEnvironment(), input, signal })
   }
-  /** The certificate is for this ID, so fleetd must not choose another. */
+  /** Generates the machine ID in advance, because the certificate is issued for it and fleetd must use the same. */
   const giveId = (machine: LocalMachine): readonly string[] => {
     mkdirSync(join(machine.folder, 'state'))
     writeFileSync(machineIdFile(machine), `${randomBytes(16).toString('hex')}\n`)
@@ -367,7 +367,7 @@ const startMachine = (
     variables,
   })
 
-/** A daemon that was started; `ended` once it is no more. */
+/** A started daemon: its command line, its log file, and whether it has exited. */
 export type Started = { readonly what: string; readonly logPath: string; readonly hasEnded: () => boolean }
 
 function start(
@@ -403,7 +403,7 @@ function start(
   }
 }
 
-/** Waits for a daemon; one that has ended is not waited for. */
+/** Polls `look` until it returns true. Throws at once if the daemon exits. */
 async function untilUp(
   look: () => Promise<boolean>,
   what: string,
@@ -421,7 +421,7 @@ async function untilUp(
   throw new LabError('lab/command-failed', `${started.what} ended at once`, { hint: lastWords(started.logPath) })
 }
 
-/** The end of a log, for an error: the log itself goes with its folder. */
+/** The last lines of a log, to quote in an error, because the log file is deleted with the cluster's folder. */
 export function lastWords(logPath: string): string {
   try {
     return `${basename(logPath)} ends: ${readFileSync(logPath, 'utf8').trimEnd().split('\n').slice(-5).join('\n')}`
@@ -443,7 +443,7 @@ const cleanEnvironment = (): Record<string, string> =>
     ),
   )
 
-/** `env` and `bin/`: what a person in another terminal needs. */
+/** Writes `env`, `bin/` and the other files with which a user reaches the cluster from another terminal. */
 function writeForPeople(cluster: LocalCluster, programs: LocalPrograms): void {
   const { folder, machines } = cluster
   writeFileSync(join(folder, 'cluster.json'), JSON.stringify(cluster))

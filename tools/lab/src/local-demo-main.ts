@@ -1,5 +1,5 @@
 /**
- * `npm start`: wiring only. `--exit` loses a machine and ends; without it the cluster stays up until Ctrl-C.
+ * Entry point of `npm start`. `--exit` kills one machine and then exits; otherwise the cluster stays up until Ctrl-C.
  * `--machine FOLDER lose|return NAME` is what `machine` in a cluster's bin/ calls.
  */
 import { once } from 'node:events'
@@ -15,7 +15,7 @@ const [, , ...words] = process.argv
 process.exitCode = words[0] === '--machine' ? await runMachine(words.slice(1)) : await runDemo(words.includes('--exit'))
 
 async function runDemo(losesMachine: boolean): Promise<number> {
-  // Not once: a second Ctrl-C must not end us while we clean up, which takes a moment.
+  // Use `on`, not `once`: a second Ctrl-C must not kill this process while it cleans up.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, () => interrupted.abort())
   const { signal } = interrupted
   let isComplete = false

@@ -23,14 +23,14 @@ import { streamProgress } from './progress.ts'
 import { until } from './until.ts'
 
 export type LocalDemoOptions = DemoOptions & {
-  /** Where everything lies; the caller takes it down. */
+  /** The cluster's folder. The caller takes the cluster down. */
   readonly folder: string
   readonly programs: LocalPrograms
-  /** Ends by losing a machine instead of staying up. */
+  /** Whether the demo ends by killing a machine, instead of staying up. */
   readonly losesMachine: boolean
 }
 
-/** Runs the demonstration. Throws when any of it did not happen. */
+/** Runs the demonstration. Throws if a step fails. */
 export async function demonstrateLocally(options: LocalDemoOptions): Promise<LocalCluster> {
   const { folder, programs, io, signal, losesMachine } = options
   sayHeading(
@@ -60,7 +60,7 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     activeOn: async (unit) => {
       const asked = machines.find(isUp)
       const ids = asked === undefined ? [] : await activeOn(asked, unit)
-      // For a moment after a machine has returned, the store still has what it said before its loss.
+      // Just after a machine restarts, the store still holds the unit states from before it was killed.
       const isCurrent = (machine: LocalMachine): boolean =>
         machine !== returned || startedAtMs(machine, unit) !== undefined
       return machines.filter((machine) => isUp(machine) && ids.includes(machineIdOf(machine)) && isCurrent(machine))
@@ -112,7 +112,7 @@ async function valuesBelow(asked: LocalMachine, directory: string): Promise<Read
 const fieldOf = (value: unknown, name: string): unknown =>
   typeof value === 'object' && value !== null ? Object.entries(value).find(([key]) => key === name)?.[1] : undefined
 
-/** What to do with a cluster that stays up. */
+/** The help text with commands to try while the local cluster is up. */
 export const tryLocally = ({ folder }: LocalCluster): string => `
 The cluster stays up until Ctrl-C. In another terminal:
 

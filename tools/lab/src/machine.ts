@@ -14,7 +14,7 @@ import { bridgeName, type LabNames, nspawnName } from './names.ts'
 import type { MachineState } from './state.ts'
 import { until } from './until.ts'
 
-/** SIGRTMIN+4 asks systemd as PID 1 to power off in order. */
+/** SIGRTMIN+4 asks systemd as PID 1 to power off gracefully. */
 const powerOffSignal = 38
 
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -97,7 +97,7 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
   }
 }
 
-/** The parts of a disk that programs and people change, as layers over the shared root. */
+/** nspawn arguments that make /etc, /usr and /var persistent, as overlays on the shared root. */
 function diskArguments({ diskFolder }: MachineState): readonly string[] {
   if (diskFolder === undefined) return []
   return ['/etc', '/usr', '/var'].map((part) => {
@@ -120,7 +120,7 @@ export function leaderOf(host: CgroupHost, names: LabNames, machine: string): nu
 }
 
 /**
- * As `leaderOf`, for callers that need it.
+ * The host's PID of the machine's PID 1, for a machine that must be up.
  *
  * @throws LabError `lab/machine-down`
  */
@@ -130,13 +130,13 @@ export function leaderOrThrow(host: CgroupHost, names: LabNames, machine: string
   throw new LabError('lab/machine-down', `${machine} is not up`, { hint: `boot it: npm run lab -- boot ${machine}` })
 }
 
-/** The words of `nsenter` ahead of a command that is to run inside. */
+/** The `nsenter` arguments that precede a command to run inside a machine. */
 export const enterArguments = (pid: number, environment: Readonly<Record<string, string>> = {}): readonly string[] => [
   '-t',
   String(pid),
   '-a',
   '--',
-  // The host's own environment would leak in.
+  // Clear the environment, so that the host's variables do not leak in.
   'env',
   '-i',
   `PATH=${path}`,
@@ -165,7 +165,7 @@ export function execInMachine(
   return runCommand('nsenter', [...enterArguments(pid, environment), ...command], { timeoutMs: 180_000, ...options })
 }
 
-/** Runs a command inside on this terminal, as a person does, and gives its exit code. */
+/** Runs a command in the machine, attached to this terminal, and returns its exit code. */
 export function attachToMachine(
   host: CgroupHost,
   names: LabNames,
@@ -191,13 +191,13 @@ export async function cutPower(host: CgroupHost, names: LabNames, machine: strin
   return atMs
 }
 
-/** Shuts the machine down in order. */
+/** Shuts the machine down gracefully. */
 export async function powerOff(host: CgroupHost, names: LabNames, machine: string): Promise<void> {
   process.kill(leaderOrThrow(host, names, machine), powerOffSignal)
   await gone(host, names, machine)
 }
 
-/** The system's monotonic clock in milliseconds: the same that systemd's time stamps tell, in all machines. */
+/** The system's monotonic clock in milliseconds. systemd's timestamps in all machines use the same clock. */
 export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6
 
 /** Removes what nspawn may leave of a machine outside its cgroup. */
@@ -220,7 +220,7 @@ async function gone(host: CgroupHost, names: LabNames, machine: string): Promise
   removeNspawnTraces(nspawnName(names, machine))
 }
 
-/** In how many pid namespaces this program is: 1 on a plain host. */
+/** The nesting depth of this process's PID namespace: 1 on a plain host. */
 const hostDepth = (): number =>
   /^NSpid:\s*(.*)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]?.split(/\s+/).length ?? 1
 
@@ -235,7 +235,7 @@ function removeEmpty(folder: string): void {
 const tail = (file: string): string =>
   existsSync(file) ? readFileSync(file, 'utf8').trimEnd().split('\n').slice(-15).join('\n') : '(nothing)'
 
-/** Writes a file that a machine will see through a bind. */
+/** Writes a file to bind-mount into a machine, and returns its path on the host. */
 export function writeBound(names: LabNames, machine: string, name: string, text: string, mode = 0o644): string {
   const file = `${names.runtimeFolder}/${machine}/${name}`
   ensureDirectory(dirname(file))

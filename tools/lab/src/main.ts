@@ -1,4 +1,4 @@
-/** `npm run lab -- …`: wiring only. */
+/** Entry point of `npm run lab -- …`. */
 import { rm } from 'node:fs/promises'
 import { createProcessIo, runCommandLine } from '@cluster/cli'
 import { hostCgroups } from './cgroups.ts'

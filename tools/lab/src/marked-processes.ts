@@ -7,10 +7,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { LabError } from './errors.ts'
 
-/** A variable and its value, which is the folder that everything lies in. */
+/** An environment variable that marks processes. Its value is the folder of their cluster or machine. */
 export type Mark = readonly [name: string, value: string]
 
-/** The living processes that have the mark, this one left out. */
+/** The PIDs of the running processes that have the mark, except this process. */
 export function markedProcesses([name, value]: Mark): readonly number[] {
   const wanted = `${name}=${value}`
   return readdirSync('/proc')
@@ -19,15 +19,15 @@ export function markedProcesses([name, value]: Mark): readonly number[] {
     .filter((pid) => wordsOf(pid, 'environ').includes(wanted) || supervises(pid, value))
 }
 
-/** Whether it is a supervisor for a folder below this one: `node …/fleetd-supervisor.cjs FOLDER`. */
+/** Whether the process is a unit supervisor for a folder below `folder`: `node …/fleetd-supervisor.cjs FOLDER`. */
 function supervises(pid: number, folder: string): boolean {
   const [, program = '', place = ''] = wordsOf(pid, 'cmdline')
   return program.endsWith('/fleetd-supervisor.cjs') && place.startsWith(`${folder}/`)
 }
 
 /**
- * Ends every process with the mark at once, as a power cut does: SIGKILL, by its PID, again until none is left, because
- * one may start another meanwhile.
+ * Sends SIGKILL to every process with the mark, to simulate a power cut. Repeats until none is left, because a process
+ * may fork meanwhile.
  *
  * @throws LabError `lab/timeout` when some are still there after 10 s
  */
@@ -50,7 +50,7 @@ function kill(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch (error) {
-    // It ended by itself.
+    // ESRCH: the process has exited already.
     if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error
   }
 }

@@ -17,29 +17,29 @@ export const hostAddress = '172.30.0.1'
 export const storeUrl = `http://${hostAddress}:2379`
 
 export type LabNames = {
-  /** 1 to 8 small letters and digits. */
+  /** The lab's name: 1 to 7 lower-case letters and digits. */
   readonly lab: string
-  /** Holds everything of the lab that is a file: state, logs, the store's data. */
+  /** The folder with all of the lab's files: state, logs, the store's data. */
   readonly runtimeFolder: string
   /** The network namespace, as a file that `nsenter --net=` takes. */
   readonly networkFile: string
   readonly stateFile: string
   /** Where the store's own disk is mounted. */
   readonly storeDiskFolder: string
-  /** The lab's cgroup below each hierarchy's root; its parts have one each below it. */
+  /** The lab's cgroup below each hierarchy's root; each machine and program has a child cgroup. */
   readonly cgroup: string
 }
 
 export type LabEnvironment = { readonly [key: string]: string | undefined }
 
 /**
- * The lab's name that the environment asks for (`CLUSTER_LAB_NAME`), else the given one.
+ * The names and paths of the lab called `CLUSTER_LAB_NAME`, or `otherwise` if that variable is not set.
  *
  * @throws LabError `lab/bad-name`
  */
 export function labNames(environment: LabEnvironment, otherwise = 'lab'): LabNames {
   const lab = environment['CLUSTER_LAB_NAME'] || otherwise
-  // With "-m200" behind it and "vb-" ahead it must stay below the kernel's 16 bytes of a link's name.
+  // The longest interface name, "vb-NAME-m200", must fit the kernel's limit of 15 characters.
   if (!/^[a-z][a-z0-9]{0,6}$/.test(lab)) {
     throw new LabError('lab/bad-name', `"${lab}" is not a valid name for a lab`, {
       hint: 'use a lower-case letter, then up to six lower-case letters or digits, in CLUSTER_LAB_NAME',

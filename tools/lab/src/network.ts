@@ -13,8 +13,8 @@ export async function createNetwork(names: LabNames): Promise<void> {
   await runOrThrow('unshare', [`--net=${names.networkFile}`, 'true'])
   const batch = [
     'link set lo up',
-    // Without an address of its own a bridge takes the lowest of its ports: killing that machine would change it, and
-    // the others could not reach the store until their neighbour entries had aged (three seconds, seen).
+    // Fix the bridge's MAC. By default it is the lowest MAC of its ports, so killing a machine could change it, and
+    // the others could not reach the store until their ARP entries expired (measured: three seconds).
     `link add ${bridgeName} address 02:00:00:00:00:01 type bridge`,
     `address add ${hostAddress}/24 dev ${bridgeName}`,
     `link set ${bridgeName} up`,
@@ -31,7 +31,7 @@ export const cutLink = async (names: LabNames, machine: string): Promise<void> =
   await runInNetwork(names, 'ip', ['link', 'set', linkName(names, machine), 'nomaster'])
 }
 
-/** Puts the link back. */
+/** Reattaches a machine's link to the bridge. */
 export const restoreLink = async (names: LabNames, machine: string): Promise<void> => {
   await runInNetwork(names, 'ip', ['link', 'set', linkName(names, machine), 'master', bridgeName])
 }
@@ -44,7 +44,7 @@ export async function cutStoreLink(names: LabNames): Promise<void> {
   await runInNetwork(names, 'ip', ['address', 'flush', 'dev', bridgeName])
 }
 
-/** Puts the store back, or does nothing where it is. */
+/** Restores the store's address on the bridge. Does nothing if the address is present. */
 export async function restoreStoreLink(names: LabNames): Promise<void> {
   await runInNetwork(names, 'ip', ['address', 'replace', `${hostAddress}/24`, 'dev', bridgeName])
 }
@@ -70,7 +70,7 @@ export async function isLinked(names: LabNames, machine: string): Promise<boolea
   return result.code === 0 && result.stdout.includes(`master ${bridgeName}`)
 }
 
-/** Lets the namespace go; with its last process gone the kernel removes all links in it. */
+/** Unmounts the network namespace. The kernel removes it and its links once its last process has exited. */
 export async function removeNetwork(names: LabNames): Promise<void> {
   while (isMounted(names.networkFile)) await runOrThrow('umount', [names.networkFile])
   if (existsSync(names.networkFile)) rmSync(names.networkFile)

@@ -18,7 +18,7 @@ export type PlainOptions = {
 /** Machines use the default route to find their public address. */
 const defaultRoute = `ExecStart=/usr/sbin/ip route replace default via ${hostAddress}\n`
 
-/** Boots them; a lab of the same name that a crash has left is taken down first. What they install survives a power cut. */
+/** Boots the machines, after taking down any lab of the same name. Installed software survives a power cut. */
 export async function bringUpPlain(
   names: LabNames,
   { machines, environment, downloads }: PlainOptions,
@@ -44,7 +44,7 @@ export async function bringUpPlain(
       diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
     }
   })
-  // Every lab has a store of its own; these machines do not know of it.
+  // `bringUp` always starts a store, but these machines do not use it.
   return bringUp(
     names,
     { root, store: { kind: 'kvd', file: programs.kvd }, machines: states, ownerPid: process.pid },

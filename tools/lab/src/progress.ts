@@ -1,17 +1,17 @@
 /** Progress messages of the lab, separate from its results. */
 export type Progress = {
-  /** A step begins; the same step may speak again with a new detail. */
+  /** Reports the current step. May be called repeatedly to update the text. */
   readonly step: (text: string) => void
   /** The current step is done. */
   readonly done: (text: string) => void
 }
 
-/** Says nothing. */
+/** Discards all progress messages. */
 export const silentProgress: Progress = { step: () => undefined, done: () => undefined }
 
 /**
- * Progress on a stream: on a terminal one line that is rewritten, elsewhere a line at most every five seconds for a
- * step that goes on, and one for each that is done.
+ * Writes progress to a stream. On a terminal, the current step rewrites one line; otherwise it prints at most one line
+ * every five seconds. Each finished step prints a line.
  */
 export function streamProgress(stream: NodeJS.WriteStream, indent = ''): Progress {
   let lastMs = performance.now()

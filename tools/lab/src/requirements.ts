@@ -16,7 +16,7 @@ export const programs: Readonly<Record<string, string>> = {
   fallocate: 'util-linux',
 }
 
-/** What the lab calls besides when Debian's etcd is its store. */
+/** The additional programs that the lab needs when its store is Debian's etcd. */
 export const etcdPrograms: Readonly<Record<string, string>> = { etcd: 'etcd-server' }
 
 export type HostFacts = {
@@ -66,7 +66,7 @@ export function hostFacts(): HostFacts {
 }
 
 /**
- * Ends with one error that names everything missing.
+ * Checks that this host can run the lab. Throws one error that lists everything missing.
  *
  * @throws LabError `lab/requirements`
  */

@@ -14,7 +14,7 @@ import { LabError } from './errors.ts'
 import type { LabEnvironment } from './names.ts'
 import type { Progress } from './progress.ts'
 
-/** Beyond minbase: systemd itself, its bus, the network's tools, the packet filter, and what the host's node links to. */
+/** Packages added to debootstrap's minbase. The last two are libraries that the host's `node` binary needs. */
 const basePackages = ['systemd', 'systemd-sysv', 'dbus', 'iproute2', 'nftables', 'procps', 'libstdc++6', 'libatomic1']
 
 /** Units that make no sense in a machine that lives for minutes; the first one would leave it "degraded". */
@@ -44,7 +44,7 @@ const files: Readonly<Record<string, string>> = {
 const sshPackages = ['openssh-server']
 const sshMaskedUnits = ['ssh.service']
 
-/** Whether machines have docker and podman besides; those take half a gigabyte. */
+/** The variant of the root file system. `containers` adds docker and podman, which take half a gigabyte. */
 export type RootKind = 'plain' | 'containers'
 
 export type RootRecipe = {
@@ -122,7 +122,7 @@ export async function ensureRoot(
   return root
 }
 
-/** What debootstrap mounts inside the root stays mounted when it is killed. */
+/** Unmounts everything below the folder, because a killed debootstrap leaves its mounts behind. */
 async function unmountBelow(folder: string): Promise<void> {
   const mounted = readFileSync('/proc/self/mountinfo', 'utf8')
     .split('\n')
@@ -146,7 +146,7 @@ function furnish(root: string, { maskedUnits }: RootRecipe): void {
   }
 }
 
-/** Another lab may have finished the same root first: then its root is taken. */
+/** Moves the finished root into place. If another lab has finished the same root first, that one is kept. */
 function rename(partial: string, root: string): void {
   try {
     renameSync(partial, root)
@@ -155,7 +155,7 @@ function rename(partial: string, root: string): void {
   }
 }
 
-/** Half-made roots of runs that were killed. */
+/** Removes the partial root file systems left by killed runs. */
 async function removeLeftovers(cache: string): Promise<void> {
   for (const name of readdirSync(cache)) {
     const pid = /^\.partial-(\d+)-/.exec(name)?.[1]
@@ -182,7 +182,7 @@ async function debianSuite(): Promise<string> {
   return (field('ID') === 'debian' ? field('VERSION_CODENAME') : undefined) ?? 'bookworm'
 }
 
-/** The mirror that the host's own apt uses for the release, or undefined: debootstrap knows one itself. */
+/** The mirror that the host's own apt uses for the release, or undefined to use debootstrap's default. */
 async function hostMirror(suite: string): Promise<string | undefined> {
   const targets = await runCommand('apt-get', ['indextargets', '--format', '$(SITE) $(RELEASE) $(COMPONENT)']).catch(
     () => undefined,

@@ -1,6 +1,6 @@
 /**
- * What a lab remembers of itself, in one file of its runtime folder. Written before each step that makes something,
- * so that taking down works after a crash at any point; all else follows from the lab's name (see names.ts).
+ * The state file of a lab, in its runtime folder. It is written before anything is created, so that the lab can be
+ * taken down after a crash at any point. Everything else is derived from the lab's name (see names.ts).
  */
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -20,14 +20,14 @@ export type MachineState = MachineIdentity & {
   readonly wants: readonly string[]
   /** What runs containers there, if the lab has any. */
   readonly engine?: ContainerEngine | undefined
-  /** Keeps what is installed and configured (/etc, /usr, /var) over a power cut; absent: each boot is the first. */
+  /** The host folder that keeps /etc, /usr and /var across boots. If absent, each boot starts from the clean root. */
   readonly diskFolder?: string | undefined
 }
 
 export type LabState = {
   readonly format: 1
   readonly lab: string
-  /** The process that keeps the lab for itself, if one does (the demonstration, a scenario run). */
+  /** The process that owns the lab, if any, such as a demo or a test run. */
   readonly ownerPid?: number | undefined
   /** Whether all machines came up. */
   readonly isComplete?: boolean
@@ -48,7 +48,7 @@ export function readState(names: LabNames): LabState | undefined {
   throw damaged(names, undefined)
 }
 
-/** Writes the state whole or not at all. */
+/** Writes the state file atomically. */
 export function writeState(names: LabNames, state: LabState): void {
   ensureDirectory(names.runtimeFolder)
   const partial = `${names.stateFile}.new`
@@ -56,7 +56,7 @@ export function writeState(names: LabNames, state: LabState): void {
   renameSync(partial, names.stateFile)
 }
 
-/** Forgets the lab: its runtime folder with all in it, and the folder above when that is empty. */
+/** Deletes the lab's runtime folder, including its state file. */
 export function removeRuntimeFolder(names: LabNames): void {
   rmSync(names.runtimeFolder, { recursive: true, force: true })
 }

@@ -1,5 +1,5 @@
 /**
- * The keys of a lab's store, as scenarios look at them from the host: by etcd's v2 API, or by the JSON form of its v3 API.
+ * Lets tests read and write the keys of a lab's store from the host, through etcd's v2 API or its v3 JSON gateway.
  * Deliberately not our own client, so that a scenario does not check the code with itself.
  */
 import { LabError } from './errors.ts'
@@ -8,7 +8,7 @@ import { unixRequest } from './unix-http.ts'
 export type StoredKey = {
   readonly key: string
   readonly value: string
-  /** Seconds left; absent: it stays. */
+  /** The remaining TTL in seconds; undefined if the key does not expire. */
   readonly ttl: number | undefined
 }
 
@@ -19,11 +19,11 @@ export type StoreKeys = {
   readonly put: (key: string, value: string, ttlSeconds?: number) => Promise<void>
   /** Deletes a key with all below it; nothing happens where there is none. */
   readonly remove: (key: string) => Promise<void>
-  /** Writes, or compacts, until no watcher can continue from a point before this. */
+  /** Discards the event history, by writing (v2) or compacting (v3), so that no watch can resume from before now. */
   readonly forgetHistory: () => Promise<void>
 }
 
-/** Keys of the store that answers on a unix socket. All of it throws LabError `lab/command-failed` where it refuses. */
+/** A client for the store at a unix socket. Its methods throw LabError `lab/command-failed` on an error response. */
 export const openStoreKeys = (socket: string, api: 'v2' | 'v3'): StoreKeys =>
   api === 'v2' ? keysByV2(socket) : keysByV3(socket)
 
@@ -86,7 +86,7 @@ function keysByV3(socket: string): StoreKeys {
   }
   const encoded = (text: string): string => Buffer.from(text).toString('base64')
   const decoded = (text: unknown): string => Buffer.from(String(text ?? ''), 'base64').toString()
-  /** All that begins with the key and a slash: `0` follows the slash. */
+  /** The v3 range of all keys with the prefix `key/`. It ends at `key0`, because `0` follows `/` in ASCII. */
   const below = (key: string) => ({ key: encoded(`${key}/`), range_end: encoded(`${key}0`) })
   const inBoth = async (path: string, key: string): Promise<readonly unknown[]> =>
     Promise.all([ask(path, { key: encoded(key) }), ask(path, below(key))])

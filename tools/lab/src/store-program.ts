@@ -1,5 +1,5 @@
 /**
- * Which program serves the store of a lab, and how it is started. Everything else in the lab, and every scenario, is the
+ * Which program serves a lab's store, and how it is started. Everything else in the lab, and every scenario, is the
  * same for all of them.
  */
 import { LabError } from './errors.ts'
@@ -8,8 +8,8 @@ import { type LabEnvironment, machineIdentities } from './names.ts'
 export const storeKinds = ['kvd', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines'] as const
 
 /**
- * `fleetd`: the store inside a fleetd, which has no other task. `etcd-v2`, `etcd-v3`: Debian's etcd, with and without its
- * v2 API. `machines`: the fleetds of the first three machines keep it together.
+ * `fleetd`: a fleetd that only serves the store. `etcd-v2`, `etcd-v3`: Debian's etcd, with and without its
+ * v2 API. `machines`: the fleetds of the first three machines are the store's members.
  */
 export type StoreKind = (typeof storeKinds)[number]
 
@@ -26,7 +26,7 @@ export const storeKind = (environment: LabEnvironment): StoreKind =>
   parseStoreKind(environment['CLUSTER_LAB_STORE'] || 'kvd')
 
 /**
- * The kind that a word stands for. `etcd` alone is the one with the v2 API, as before there were two.
+ * Parses the name of a store kind. `etcd` is an alias of `etcd-v2`.
  *
  * @throws LabError `lab/bad-name`
  */
@@ -38,20 +38,20 @@ export function parseStoreKind(word: string): StoreKind {
   })
 }
 
-/** The store of that kind, where these programs are. */
+/** Pairs a store kind with the path of its built program, if it needs one. */
 export const storeProgram = (
   kind: StoreKind,
   programs: { readonly kvd: string; readonly fleetd: string },
 ): StoreProgram => (kind === 'kvd' || kind === 'fleetd' ? { kind, file: programs[kind] } : { kind })
 
-/** By which API its keys are read and written. */
+/** The etcd API version through which this store's keys are read and written. */
 export const storeApi = ({ kind }: Pick<StoreProgram, 'kind'>): 'v2' | 'v3' => (kind === 'etcd-v3' ? 'v3' : 'v2')
 
 export type StorePlace = {
-  /** Where it works: its unix socket is there, see `storeSocket`. */
+  /** The store's working directory, which holds its unix socket (see `storeSocket`). */
   readonly folder: string
   readonly dataFolder: string
-  /** How others reach it. */
+  /** The store's advertised client URL. */
   readonly url: string
 }
 
@@ -112,7 +112,7 @@ createServer(serve).listen(socket)
 createServer(serve).listen(2379)
 `
 
-/** The store of fleetd listens on one address: this gives it a socket, too. */
+/** A script that forwards a unix socket to port 2379, because fleetd's store listens on only one address. */
 const forwarder = `
 const { connect, createServer } = require('node:net')
 createServer((incoming) => {
@@ -122,11 +122,11 @@ createServer((incoming) => {
 `
 
 /**
- * A fleetd for its store alone. It is a cluster of its own, below a prefix of its own, so that the machines of the lab can
- * all be killed and the store lives on.
+ * The command for a fleetd that only serves the store. It uses its own key prefix, so it is not a machine of the lab's
+ * cluster, and the store survives when all machines are killed.
  */
 function fleetdCommand(file: string, { folder, dataFolder, url }: StorePlace): readonly string[] {
-  // The forwarder ends with fleetd, which takes the place of the shell.
+  // The shell execs fleetd, so the parent-death signal kills the forwarder when fleetd exits.
   const script = 'setpriv --pdeathsig KILL "$1" -e "$2" "$3" & shift 3; exec "$@"'
   const flags = [
     `--store-dir=${dataFolder}`,

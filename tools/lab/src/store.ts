@@ -54,7 +54,7 @@ async function mountDisk(names: LabNames): Promise<void> {
   await runOrThrow('mount', ['-t', 'tmpfs', '-o', `size=${diskSize},mode=0700`, 'cluster-lab', names.storeDiskFolder])
 }
 
-/** Takes the disk away with all on it. Nothing may use it any more. */
+/** Unmounts the store's tmpfs, which discards its data. No process may still be using it. */
 export async function removeStoreDisk(names: LabNames): Promise<void> {
   while (isMounted(names.storeDiskFolder)) await runOrThrow('umount', [names.storeDiskFolder])
   rmSync(names.storeDiskFolder, { recursive: true, force: true })
@@ -71,7 +71,7 @@ export function freeStoreDisk(names: LabNames): void {
   rmSync(ballast(names), { force: true })
 }
 
-/** Ends the store in order and resolves when it has ended. Its data stays. */
+/** Stops the store with SIGTERM and resolves when it has exited. Its data stays. */
 export async function stopStore(host: CgroupHost, names: LabNames): Promise<void> {
   await thawGroup(host, storeGroup(names))
   for (const pid of processesOf(host, storeGroup(names))) process.kill(pid, 'SIGTERM')
@@ -117,6 +117,6 @@ export function storeCondition(host: CgroupHost, names: LabNames): 'up' | 'froze
   return isFrozen(host, storeGroup(names)) ? 'frozen' : 'up'
 }
 
-/** The store's keys, asked from the host. */
+/** A client for the store's keys, which connects from the host through the unix socket. */
 export const storeKeys = (names: LabNames, program: StoreProgram): StoreKeys =>
   openStoreKeys(storeSocket(storeFolder(names)), storeApi(program))

@@ -1,6 +1,6 @@
 /** How a demonstration shows what a program printed. */
 
-/** A line two columns to the right. Its TABs count from the left edge of the terminal, so they become blanks first. */
+/** Indents a line by two columns. Tabs are expanded to spaces first, so that table columns stay aligned. */
 export function indented(line: string): string {
   const cells = line.split('\t')
   const text = cells.map((cell, index) =>

@@ -1,4 +1,4 @@
-/** What systemd itself says of a unit on the machines of a lab: nothing of ours is asked. */
+/** Reads unit states directly from systemd on the lab's machines, bypassing fleetd. */
 import type { Lab } from './lab.ts'
 import { until } from './until.ts'
 
@@ -45,7 +45,7 @@ export async function unitOn(lab: Lab, machine: string, unit: string): Promise<U
   }
 }
 
-/** The machines, of those that can be asked, on which the unit is active now. */
+/** The machines on which the unit is active now. Frozen and powered-off machines are skipped. */
 export async function activeOn(lab: Lab, unit: string): Promise<readonly string[]> {
   const { machines } = await lab.status()
   const askable = machines.filter(({ condition }) => condition === 'up' || condition === 'cut off')
@@ -56,7 +56,7 @@ export async function activeOn(lab: Lab, unit: string): Promise<readonly string[
 }
 
 /**
- * Resolves with the one machine that runs the unit, as soon as there is exactly one among those wanted.
+ * Waits until the unit is active on exactly one machine, other than `not`, and returns that machine.
  *
  * @throws LabError `lab/timeout`
  */
@@ -79,6 +79,6 @@ export async function runningPlace(
   return places[0] ?? ''
 }
 
-/** Milliseconds from a moment to the unit's becoming active on a machine, by the system's one monotonic clock. */
+/** Milliseconds from `sinceMs` until the unit became active on the machine, on the host's monotonic clock. */
 export const activeAfterMs = async (lab: Lab, machine: string, unit: string, sinceMs: number): Promise<number> =>
   (await unitOn(lab, machine, unit)).activeSinceMs - sinceMs

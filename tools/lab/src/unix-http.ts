@@ -10,7 +10,7 @@ export type UnixResponse = {
   readonly headers: NodeJS.Dict<string | string[]>
 }
 
-/** Sends one request and reads the whole answer; rejects with the system's error when nobody answers in time. */
+/** Sends one request and reads the whole answer; rejects on a socket error or a timeout. */
 export function unixRequest(
   socketPath: string,
   options: {

@@ -2,16 +2,16 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { LabError } from './errors.ts'
 
 export type UntilOptions<T> = {
-  /** What is waited for, as it reads in "… within 30 s". */
+  /** A description of the awaited condition, for the timeout message. */
   readonly what: string
-  /** Against hanging alone: a busy host may take its time. Default: three minutes. */
+  /** Only a guard against hangs, because a busy host can be very slow. Default: three minutes. */
   readonly timeoutMs?: number | undefined
   /**
-   * The pause between two probes. Default: twice the duration of the last probe, from 50 ms to 1 s, because a probe that
+   * The pause between probes. Default: twice the duration of the last probe, from 50 ms to 1 s, because a probe that
    * starts a process would otherwise take a whole core from the cluster that it waits for.
    */
   readonly everyMs?: number | undefined
-  /** Whether the value is the one waited for. What it throws ends the waiting. */
+  /** Whether the value is the one waited for. If it throws, `until` rejects with that error. */
   readonly is: (value: T) => boolean
   readonly signal?: AbortSignal | undefined
 }

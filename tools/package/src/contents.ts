@@ -57,7 +57,7 @@ export function contentsOf(
   for (const name of readdirSync(own).filter((one) => /\.(service|socket)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
-  // An alias, because existing documents use this name. They do not enable it.
+  // An alias, because existing cloud-config documents start `fleet.service`. They do not enable it.
   contents.set('usr/lib/systemd/system/fleet.service', { kind: 'link', to: 'fleetd.service' })
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
   add(`${home}/setup`, readFileSync(join(own, 'setup')), true)
@@ -85,7 +85,7 @@ function programFiles(dist: string): readonly (readonly [path: string, content: 
     .map((path) => [path.slice(dist.length + 1), readFileSync(path)])
 }
 
-/** The only native code of the programs, by which the udp tunnel calls into C. The bundled Node is linked to glibc. */
+/** The koffi FFI addon, which the udp tunnel uses to call C. Takes the glibc build, to match the bundled Node. */
 function koffiFor(repository: string, architecture: Architecture): { readonly path: string; readonly content: Buffer } {
   const name = `@koromix/koffi-linux-${npmNames[architecture]}`
   const path = `linux_${npmNames[architecture]}/koffi.node`

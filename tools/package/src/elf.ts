@@ -26,7 +26,7 @@ export function withoutSymbols(file: Buffer): Buffer {
   return kept
 }
 
-/** The oldest glibc that has everything which the files ask for: `2.28`. */
+/** The minimum glibc version that the files' symbols require, such as `2.28`. */
 export function glibcOf(files: readonly Buffer[]): string {
   const minors = files.flatMap((file) => {
     const found: number[] = []

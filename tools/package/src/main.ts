@@ -1,4 +1,4 @@
-/** `npm run package`: what is built in apps/ becomes a Debian package and a tarball. */
+/** `npm run package`: packs the built programs of apps/ into a Debian package and a tarball. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'

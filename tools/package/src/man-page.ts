@@ -25,7 +25,7 @@ export const renderManPage = (
     '',
   ].join('\n')
 
-/** The page of a program with commands. */
+/** The man page of a program that has subcommands. */
 export async function commandLinePage<Context>(
   line: CommandLine<Context>,
   environmentPrefix = line.environmentPrefix,

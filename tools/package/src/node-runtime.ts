@@ -7,7 +7,7 @@ import { type Architecture, architectureOf, npmNames } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { readNpmPackage } from './npm-package.ts'
 
-/** Where it lies on the machines that install the package. */
+/** The installation path of the bundled Node, without the leading slash. */
 export const nodeFolder = 'usr/lib/cluster/node'
 
 /** The newest release with long-term support. */
@@ -25,20 +25,20 @@ const onNpm = {
 
 export type NodeRuntime = {
   readonly version: string
-  /** Where it comes from, for people. */
+  /** The source of this Node, as shown in messages. */
   readonly origin: string
   readonly architecture: Architecture
   /** File contents, by path below `nodeFolder`. */
   readonly files: ReadonlyMap<string, Buffer>
-  /** Texts of the licences, one for each part. */
+  /** The licence texts of Node and of the libraries bundled with it. */
   readonly licences: readonly string[]
   /** Debian packages whose libraries it loads. */
   readonly depends: readonly string[]
 }
 
 /**
- * The newest Node with long-term support: conda-forge's where micromamba can install it for this machine, else the release
- * as npm has it.
+ * Downloads the newest LTS release of Node: from conda-forge if micromamba is installed and the architecture is this
+ * machine's, otherwise from npm.
  */
 export const fetchNode = (architecture: Architecture): NodeRuntime =>
   npmNames[architecture] === process.arch && hasMicromamba() ? fromCondaForge() : fromNpm(architecture)
@@ -164,7 +164,7 @@ function describeCondaPackage(prefix: string, record: CondaRecord): string {
   return [
     `${record.name} ${record.version} (${record.license})`,
     `Home: ${home}`,
-    // Some licences ask where the source is.
+    // Some licences require a pointer to the source code.
     `Source and how it was built: ${extra.remote_url}, commit ${extra.sha}`,
     ...texts.map((file) => `\n${readFileSync(file, 'utf8').trim()}`),
   ].join('\n')

@@ -1,4 +1,4 @@
-/** From contents to a Debian package and a tarball. The same contents give the same bytes. */
+/** Writes a Debian package and a tarball, reproducibly: the same contents give the same bytes. */
 import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
@@ -30,7 +30,7 @@ export type DebianPackage = {
   readonly time: number
 }
 
-/** Writes both files into a folder and gives their paths. */
+/** Writes the .deb and the tarball into `folder`, and returns their paths. */
 export function writePackage(
   { version, architecture, depends, contents, setup, time }: DebianPackage,
   folder: string,

@@ -4,8 +4,8 @@ import { readUnit } from '@cluster/unit-file'
 import { isRecorded, type RecordedCase, textIn } from './recorded-cases.ts'
 
 /**
- * `{ name, content, targetState }`; the state `""` stands for a missing key. Some of the names could never be created,
- * and were given to fleet's planner all the same.
+ * Converts a recorded `{ name, content, targetState }` to a unit. The state `""` stands for a missing key. Some names
+ * are invalid in fleet's API, because the recorder called fleet's planner directly.
  */
 export function unitOf(recorded: RecordedCase): Unit {
   const name = textIn(recorded, 'name')
@@ -18,7 +18,7 @@ export function unitOf(recorded: RecordedCase): Unit {
   return word === '' ? unit : { ...unit, unknownTargetState: word }
 }
 
-/** `{ id, metadata }`. */
+/** Converts a recorded `{ id, metadata }` to a machine. */
 export const machineOf = (recorded: RecordedCase): Machine => ({
   id: textIn(recorded, 'id'),
   metadata: textsIn(recorded['metadata']),
@@ -32,7 +32,7 @@ export function textsIn(value: unknown): Readonly<Record<string, string>> {
   )
 }
 
-/** `{ unit: [state, hash] }`; an empty hash is unknown. */
+/** Converts a recorded `{ unit: [state, hash] }` to an agent's current units. An empty hash means unknown. */
 export function currentUnits(recorded: unknown): readonly CurrentUnit[] {
   if (!isRecorded(recorded)) return []
   return Object.entries(recorded).map(([name, pair]) => {

@@ -1,4 +1,4 @@
-/** The unit files of this machine, as a folder: real texts where the recorded corpus is not at hand. */
+/** This host's unit files as a `VectorFolder`, used when the recorded corpus is not available. */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { openFolder } from './folder.ts'
@@ -9,7 +9,7 @@ export const installedUnitFolders = ['/lib/systemd/system', '/etc/systemd/system
 
 const unitFile = /\.(automount|conf|device|mount|path|scope|service|slice|socket|swap|target|timer)$/
 
-/** Files are named by their full paths; links are left out, since what they lead to is listed itself. */
+/** Lists the installed unit files by full path. Symlinks are skipped, because their targets are listed. */
 export function openInstalledUnits(folders: readonly string[] = installedUnitFolders): VectorFolder {
   const files = folders
     .filter((folder) => existsSync(folder))

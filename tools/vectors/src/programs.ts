@@ -1,16 +1,16 @@
-/** Our own programs, as the sets that were recorded from running programs start them. */
+/** The commands that start our built programs, for the vector sets that replay against a running program. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { VectorsError } from './errors.ts'
 
-/** Each a command: the program and its first arguments. */
+/** The command of each program: the executable and its first arguments. */
 export type Programs = {
   readonly kvd: readonly string[]
   readonly kvctl: readonly string[]
   readonly flanneld: readonly string[]
 }
 
-/** The built programs of the project. Whether they are there is asked when one is started. */
+/** The built programs of the project. `requireBuilt` checks that one exists when it is started. */
 export const builtPrograms = (projectRoot: string): Programs => ({
   kvd: [process.execPath, join(projectRoot, 'apps/kvd/dist/kvd.cjs')],
   // Under this name, kvctl behaves exactly like etcdctl.

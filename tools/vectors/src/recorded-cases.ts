@@ -1,4 +1,4 @@
-/** Cases of a recorded file, whatever its outer form, and their fields by type. */
+/** Reads the cases of recorded JSON files, and provides typed access to their fields. */
 import { assert } from '@cluster/prelude'
 import type { VectorFolder } from './vector-set.ts'
 

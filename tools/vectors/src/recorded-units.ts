@@ -1,4 +1,4 @@
-/** What the recorded sets about units have in common: how texts are written, the machine, loose comparison of messages. */
+/** Helpers for the unit file vector sets: decoding of texts, the recording machine, and comparison of messages. */
 import { createHash } from 'node:crypto'
 import { type ExecCommand, encodeText, type SpecifierContext, type UnitMessage } from '@cluster/unit-file'
 import { differences } from './differences.ts'
@@ -22,7 +22,7 @@ export function textDifferences(expected: unknown, actual: string | undefined, a
 
 export const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
-/** Commands as the bus shows them; long arguments may be recorded by their hash. */
+/** Compares Exec commands with those recorded from systemd's D-Bus API. Long arguments may be recorded as a hash. */
 export function commandDifferences(
   expected: unknown,
   actual: readonly ExecCommand[],
@@ -44,12 +44,12 @@ export function commandDifferences(
   })
 }
 
-/** The recorder cut long texts. */
+/** Only this many characters of a message are compared, because the recorder truncated long ones. */
 const beginningLength = 100
 
 /**
- * Messages: number, order, priority and line strictly; of the text only how it begins, since the wording after the
- * first words is systemd's own business.
+ * Compares our messages with systemd's. Count, order, priority and line must match. Of the text, only the first three
+ * words are compared, because we do not copy systemd's full wording.
  */
 export function messageDifferences(
   recorded: RecordedCase,
@@ -64,7 +64,7 @@ export function messageDifferences(
   return differences(objectsIn(recorded, 'messages').map(outline), actual.map(outline), 'messages')
 }
 
-/** The machine on which units were recorded, as far as real units ask for it. */
+/** The specifier values (`%H`, `%m`, …) of the machine on which the units were recorded. */
 export const recordedMachine: SpecifierContext = {
   scope: 'system',
   architecture: 'x86-64',

@@ -1,4 +1,4 @@
-/** Results as lines for a person: every failing case with its differences, place by place. */
+/** Renders results as readable lines: each failing case with its differences. */
 import { match } from 'ts-pattern'
 import type { CaseResult } from './run-set.ts'
 import type { Deviation, Difference } from './vector-set.ts'
@@ -6,7 +6,7 @@ import type { Deviation, Difference } from './vector-set.ts'
 const differencesShownMax = 20
 const excerptCharacters = 100
 
-/** Nothing for a case that passed. */
+/** The report lines of one case; none if it passed. */
 export const resultLines = (result: CaseResult): readonly string[] =>
   match(result)
     .with({ kind: 'passed' }, { kind: 'deviates' }, () => [])

@@ -11,10 +11,10 @@ export type CaseResult =
   | { readonly kind: 'stale-deviation'; readonly name: string; readonly deviation: Deviation }
   | { readonly kind: 'threw'; readonly name: string; readonly lines: readonly string[] }
 
-/** How many cases run beside each other: those that start programs mostly wait. */
+/** How many cases run concurrently. Cases that start programs spend most of their time waiting. */
 export const atOnceMax = 4
 
-/** The results in the order of the cases. */
+/** Runs the cases concurrently, and returns the results in the order of the cases. */
 export async function runCases(
   cases: readonly VectorCase[],
   deviations: readonly Deviation[],
@@ -52,5 +52,5 @@ const differs = (name: string, found: readonly Difference[]): CaseResult => ({
   differences: found,
 })
 
-/** Whether the case went as it should. */
+/** Whether the case matched the recording or its listed deviation. */
 export const isPassed = ({ kind }: CaseResult): boolean => kind === 'passed' || kind === 'deviates'

@@ -14,7 +14,7 @@ import { vectorSets } from './sets.ts'
 import type { Deviation, VectorFolder, VectorSet } from './vector-set.ts'
 
 export type VectorsIo = {
-  /** One line, without its end. */
+  /** Prints one line, which is passed without a newline. */
   readonly print: (line: string) => void
   readonly printError: (line: string) => void
   /** Where a relative DIR is looked for, first to last. */
@@ -115,7 +115,7 @@ function open(set: VectorSet, directory: string | undefined, io: VectorsIo): Ope
     return { set, path, folder: openFolder(path, [own, recorded]) }
   }
   if (set.name !== 'corpus') return { set, path: own, folder: openFolder(own, [recorded]) }
-  // The corpus is not copied into the project, for the sake of its many licences.
+  // The corpus is not copied into the project, because its files have many different licences.
   if (existsSync(recorded)) return { set, path: recorded, folder: openFolder(recorded) }
   return { set: installedUnits, path: installedUnitFolders.join(' and '), folder: openInstalledUnits() }
 }

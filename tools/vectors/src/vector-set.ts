@@ -1,4 +1,4 @@
-/** What a recorded set is to the runner: cases with names, each of which tells where it differs. */
+/** The types of a vector set: named cases, each of which returns its differences from the recording. */
 import type { Programs } from './programs.ts'
 
 /** A place where our answer is not the recorded one. */
@@ -10,14 +10,14 @@ export type Deviation = {
   /** The name of the case. */
   readonly case: string
   readonly reason: string
-  /** Where our answer is another one, and which. */
+  /** The exact differences from the recording that the case must produce. */
   readonly outcome: readonly Difference[]
 }
 
 export type VectorCase = {
   /** Unique within the set: `file.json: name of the case`. */
   readonly name: string
-  /** No differences: the case passes. A throw is a failure too. */
+  /** Runs the case. It passes if it returns no differences and does not throw. */
   readonly run: () => readonly Difference[] | Promise<readonly Difference[]>
 }
 
@@ -31,7 +31,7 @@ export type VectorFolder = {
 
 export type VectorSet = {
   readonly name: string
-  /** The set whose recordings it plays; absent: it has its own. */
+  /** The name of another set whose recordings this set replays. Absent if it has its own. */
   readonly recordedAs?: string
   /**
    * Every case of every file of the folder. Files are told apart by the shape of their cases, not only by their
@@ -41,8 +41,8 @@ export type VectorSet = {
   /** What a reader should know of this run: for example cases that are left out, and why. */
   readonly notes?: (folder: VectorFolder) => readonly string[]
   /**
-   * What keeps this host from running the set, one line each with its remedy; absent: every host can. A set that has
-   * this makes a lab of its own, and is no part of the unit tests.
+   * The set's requirements that this host does not meet, one line each with a hint. Only sets that boot a lab define
+   * this, and the unit tests skip them.
    */
   readonly obstacles?: () => readonly string[]
 }

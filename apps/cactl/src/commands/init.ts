@@ -78,8 +78,8 @@ async function takeOver({ passphrases }: Context, cert: string, key: string): Pr
 }
 
 /**
- * Name constraints that permit only these names. A name type without a permitted entry is unrestricted, so it is
- * excluded completely.
+ * Name constraints that permit only these names. X.509 leaves a name type (DNS or IP) unrestricted if it has no
+ * permitted entry, so this excludes all names of such a type.
  */
 function onlyFor(permitted: readonly string[]): NameConstraints {
   const ranges = permitted.filter((limit) => limit.includes('/'))

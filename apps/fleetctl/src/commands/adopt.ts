@@ -97,7 +97,7 @@ const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as 
 async function adopt(context: EtcdClientState, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
-  // Launching before adoption ends is safe: the agent leaves a unit alone while the host has its own file for it.
+  // Submitting it as `launched` first is safe: the agent ignores a unit while the host has its own unit file for it.
   await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
   try {
     await host.takeOver(own, renderOptions(options), directory)

@@ -128,7 +128,7 @@ const auditLogOf = (conf: FleetConf, { auditLog }: ClusterPaths) =>
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
-/** Fails if the machine has a store already: in fleet.conf, or in a running fleetd, which `enable --now` would not restart. */
+/** Fails if fleet.conf configures a store already, or if fleetd is running and so would keep using its old store. */
 async function refuseOtherStore({ runProgram, signal }: Context, path: string, conf: FleetConf): Promise<void> {
   const taken = writtenKeys.find((key) => conf.get(key) !== undefined)
   if (taken !== undefined)

@@ -18,7 +18,7 @@ import { removeMachineFromStore } from '../machines/store-members.ts'
 import { printErrorLines, printFailure, printUsage } from '../print/messages.ts'
 
 /**
- * How long to wait for fleetd to publish the revocation. If the revoked machine led the store, an election comes first.
+ * How long to wait for fleetd to publish the revocation. Allows for an election if the machine was the Raft leader.
  */
 const timeoutMs = 30_000
 

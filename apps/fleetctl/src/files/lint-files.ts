@@ -37,7 +37,7 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
   return { files, unreadable }
 }
 
-/** Lets lint check references to the units beside `files` and, with `thisMachine`, to this host's units and programs. */
+/** Tells the linter which units exist: those next to `files` and, with `thisMachine`, installed units and programs. */
 export async function createLintContext(
   files: readonly LintFile[],
   { thisMachine, systemdVersion }: { readonly thisMachine: boolean; readonly systemdVersion: number },

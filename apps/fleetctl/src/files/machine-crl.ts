@@ -1,2 +1,2 @@
-/** A bundle entry of its own, so that it is loaded only with `--ca-file`. */
+/** A separate module that is imported lazily, so that the lookup of the default CRL loads only with `--ca-file`. */
 export { defaultCrlFileForCa } from '@cluster/http'

@@ -1,2 +1,2 @@
-/** A bundle entry of its own, so that only commands with Quadlet arguments load the translator. */
+/** A separate module that is imported lazily, so that only commands with Quadlet arguments load the translator. */
 export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from '@cluster/fleet-ops/quadlet'

@@ -15,7 +15,7 @@ export const machineDirectoryFlags = {
   dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
 }
 
-/** Declares a subcommand that needs root. Its errors are printed after `errorPrefix`, EACCES with the hint to run as root. */
+/** Declares a subcommand that needs root. Errors are printed after `errorPrefix`; EACCES adds a hint to run as root. */
 export const defineRootOnlySubcommand = <F extends Flags>({
   name,
   summary,

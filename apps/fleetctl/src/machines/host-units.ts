@@ -1,2 +1,2 @@
-/** A bundle entry of its own, so that only `adopt` loads it. */
+/** A separate module that is imported lazily, so that only `fleetctl adopt` loads these systemd functions. */
 export { readHostUnits, takeOverHostUnit } from '@cluster/systemd'

@@ -1,2 +1,2 @@
-/** A bundle entry of its own, because few commands need @cluster/supervisor. */
+/** A separate module that is imported lazily, because few commands need @cluster/supervisor. */
 export { readProcessJournal, readUnitDescription } from '@cluster/supervisor'

@@ -1,4 +1,4 @@
-/** `status` without systemctl: from a machine's published state, and from a local supervisor (`unit_manager = process`). */
+/** Prints a unit's status without systemctl, for remote machines and for those that run units as plain processes. */
 
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
 import {

@@ -74,7 +74,7 @@ async function printApiLog(
   print(first)
   if (lines > apiLinesMax && first.length === apiLinesMax)
     printStderr(context, `fleetd gives the latest ${apiLinesMax} lines; --sudo reads more, by SSH`)
-  // If the log is empty so far, set no lower bound from the local clock, which may be ahead of the machine's.
+  // Poll for lines after the last one. Use the local clock only for `--lines 0`: it may be ahead of the machine's.
   let afterMs = first.at(-1)?.timeMs ?? (lines === 0 ? clock.nowMs() : sinceMs)
   while (follow) {
     await clock.sleep(pollMs, signal)

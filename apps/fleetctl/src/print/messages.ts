@@ -74,7 +74,7 @@ export function printErrorLines(context: Output, ...lines: readonly (string | un
   return exitCodes.failed
 }
 
-/** Prints the error after `prefix` (`fleetctl/refused` has its own), then its cause and remedy. Returns exit code 1. */
+/** Prints `prefix`, the error, its cause and its remedy; for `fleetctl/refused` only the message. Returns 1. */
 export function printFailure(context: Output, prefix: string, error: unknown): number {
   if (isClusterError(error, 'fleetctl/refused')) return printErrorLines(context, error.message)
   const { message, more } = describeFailure(error)

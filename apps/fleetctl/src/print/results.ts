@@ -59,7 +59,7 @@ export async function printUnitsNotFound(
   return exitCodes.failed
 }
 
-/** Prints the original's `Unit NAME STATE on MACHINE`. */
+/** Prints `Unit NAME STATE on MACHINE`, as the original fleetctl does. */
 export async function printUnitState(
   results: UnitResultCollector,
   labels: MachineLabelCache,

@@ -16,7 +16,7 @@ import {
 import { renderPlacementReasons } from './machine-reasons.ts'
 import { renderTruncatedTable, type TextStyle } from './text-style.ts'
 
-/** In a drain, a unit that fits nowhere else keeps running where it is, so the wording differs. */
+/** Report layout. `isDrain` changes the wording: in a drain, a unit that fits nowhere else keeps running in place. */
 export type WhatIfReportStyle = TextStyle & { readonly isDrain: boolean }
 
 /** Show reasons for at most this many groups of unschedulable units. */

@@ -27,7 +27,7 @@ import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
-/** The cells of a row, by the name of their column in `--fields`. */
+/** For each column name that `--fields` accepts, the function that formats a row's cell in that column. */
 export type ListColumns<Row> = Readonly<Record<string, (row: Row) => string>>
 
 /** Builds the heading and the cells of a table. Duplicate fields are kept. */

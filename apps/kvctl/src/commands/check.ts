@@ -7,7 +7,7 @@ import { kvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'
 
-/** Exits with 1 if there is damage. A torn tail is only a warning, because the store repairs it at start-up. */
+/** Exits with 1 if there is damage. A half-written last WAL record is only a warning: start-up repairs it. */
 export const checkDataDirCommand = kvctlCommand({
   usage: 'DIR',
   description: 'Reads everything and changes nothing. Exits with 1 if there is damage.',

@@ -63,7 +63,7 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
     // After a restore, a member of a new cluster can answer at the old URL.
     const { kind, reason = '' } =
       memberId === id ? checked : { kind: 'unhealthy', reason: `member ${memberId} answers there, not this one` }
-    // Only kvctl adds the reason, because scripts compare etcdctl's whole line.
+    // Under the name `etcdctl` the reason is left out, because existing scripts match the whole line.
     const because = reason === '' || program === 'etcdctl' ? '' : `: ${reason}`
     io.stdout.write(`member ${id} is ${kind}: got ${kind} result from ${url}${because}\n`)
     if (program !== 'etcdctl') printProblems(context, url, problems)
@@ -76,7 +76,7 @@ async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2M
 const readStatus = (api: V2Api, url: string, signal: AbortSignal): ReturnType<V2Api['status']> =>
   api.status(url, { signal }).catch(() => ({ memberId: undefined, problems: [] }))
 
-/** Only kvctl prints these lines, because scripts compare etcdctl's whole output. */
+/** Prints the problems that a member reports. Skipped under the name `etcdctl`, because scripts parse its output. */
 function printProblems({ io }: Context, url: string, problems: readonly string[]): void {
   for (const problem of problems) io.stdout.write(`  ${url} says: ${problem}\n`)
 }

@@ -150,7 +150,7 @@ async function copy(context: Context, { keys }: V2Api, queue: Iterable<ImportedK
     const options = { ttlSeconds, signal: totalTimeoutSignal(context) }
     const isDirectory = value === undefined
     await keys.set(key, value ?? '', { ...options, isDirectory }).catch((error: unknown) => {
-      // For a directory, this error means that it exists already.
+      // When creating a directory, etcd's error 102 ("Not a file") means that the directory already exists.
       if (!isDirectory || !hasErrorCode(error, notAFile)) throw error
     })
     count++

@@ -1,5 +1,5 @@
 /**
- * member list, add, update, remove.
+ * The commands `member list`, `add`, `update` and `remove`, which manage the cluster's membership.
  *
  * @see docs/rules/etcd-v2.md §7.5
  */

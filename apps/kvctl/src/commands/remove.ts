@@ -1,4 +1,4 @@
-/** rm and rmdir. A removed directory is not printed. */
+/** The commands `rm` and `rmdir`. As in etcdctl, they print nothing after removing a directory. */
 
 import { booleanFlag, stringFlag } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'

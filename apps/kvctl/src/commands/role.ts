@@ -1,5 +1,5 @@
 /**
- * role add, get, list, remove, grant, revoke.
+ * The commands `role add`, `get`, `list`, `remove`, `grant` and `revoke`, which manage etcd v2 roles.
  *
  * @see docs/rules/etcd-v2.md §7.6
  */

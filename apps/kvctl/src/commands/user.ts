@@ -1,5 +1,5 @@
 /**
- * user add, get, list, remove, grant, revoke, passwd.
+ * The commands `user add`, `get`, `list`, `remove`, `grant`, `revoke` and `passwd`, which manage etcd v2 users.
  *
  * @see docs/rules/etcd-v2.md §7.6
  */
@@ -42,7 +42,7 @@ export const user: CommandGroup<Context> = {
       ...takesName,
       run: async ({ auth, deadline }, [name = '']) => {
         const user = await auth.user(name, deadline())
-        // Two spaces before the first role: tools/vectors/sets/etcdctl-v2/auth.json.
+        // As in etcdctl, two spaces precede the first role: tools/vectors/sets/etcdctl-v2/auth.json.
         return [`User: ${user.name}`, `Roles: ${user.roles.map((role) => ` ${role}`).join('')}`]
       },
     }),

@@ -24,7 +24,7 @@ export type PeerBackendDataResult =
   | { readonly kind: 'usable'; readonly mac?: string }
   | { readonly kind: 'unusable'; readonly cause: 'backend' | 'data' | 'vni'; readonly reason: string }
 
-/** The local machine's part of the overlay. */
+/** This machine as a backend sees it: its external interface, the overlay network, and its `own` subnet. */
 export type LocalNode = {
   readonly external: ExternalInterface
   readonly network: Net4

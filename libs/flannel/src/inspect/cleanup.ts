@@ -18,7 +18,7 @@ import { readStoredLease } from '../leases/stored-lease.ts'
 import type { FlannelDependencies } from '../options.ts'
 import { parseSubnetFileNetwork } from '../previous-run.ts'
 
-/** One line for each object that was removed, and for each failure. */
+/** The result of `cleanup`: one line of text for each device, route or rule that it removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
 
 export type CleanupOptions = Pick<FlannelDependencies, 'kv' | 'prefix' | 'name' | 'kernel' | 'subnetFile'> & {

@@ -71,7 +71,7 @@ function requestOf(reading: StoredNetworkSnapshot, publicIpText: string, random:
   } as const
 }
 
-/** Opening the tunnel creates the udp backend's device, so the plan has no command for it. */
+/** A note about the udp backend's TUN device: opening the tunnel creates it, so no `ip` command in the plan does. */
 const tunnelNotes = ({ local: { backend, device, network } }: OverlaySnapshot): readonly string[] =>
   backend.udpPort === undefined || device !== undefined
     ? []

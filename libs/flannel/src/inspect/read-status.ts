@@ -1,4 +1,4 @@
-/** Reads the status of a machine without a running service, from the store, the link and the kernel. */
+/** Reads the status of a machine without a running service, from the store and the kernel. */
 
 import { excerpt, isClusterError } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'

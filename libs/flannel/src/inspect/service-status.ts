@@ -21,7 +21,7 @@ type Held = {
   readonly nowMs: number
 }
 
-/** The status as commands and health checks see it. */
+/** Builds the status that `flanneld status` and `/readyz` report from the state of the running service. */
 export function buildFlannelStatus({ phase, name, view, service, joined, isConfigStale, nowMs }: Held): FlannelStatus {
   const secondsSince = (ms: number | undefined) => (ms === undefined ? undefined : seconds(nowMs - ms))
   const unreachableSeconds = secondsSince(view.unreachableSinceMs())

@@ -18,7 +18,7 @@ export type PeerStatus = {
   readonly publicIp: string
   /** The `BackendType` in the peer's lease; empty for udp and alloc. */
   readonly backendType: string
-  /** How packets go there: through the tunnel, straight to the machine, or not at all (see `reason`). */
+  /** How packets reach the peer: through the tunnel, by a direct route, or not at all (see `reason`). */
   readonly path: 'tunnel' | 'direct' | 'none'
   /** Why there is no path: for example a different backend, invalid data, or an overlap with a local link. */
   readonly reason?: string | undefined

@@ -30,7 +30,7 @@ type KernelReconcilerOptions = OverlayDeps & {
 
 export type KernelReconciler = ReturnType<typeof createKernelReconciler>
 
-/** Debounces outside changes, which come in bursts. */
+/** Debounce delay before the kernel is read again after another program changed it; such changes come in bursts. */
 const settleMs = 200
 /** The minimum interval between full reads of the kernel's state that change notifications trigger. */
 const looksApartMs = 1000

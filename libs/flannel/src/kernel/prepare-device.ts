@@ -10,7 +10,7 @@ import type { ExternalInterface } from '../external.ts'
 import { type JoinedOverlay, kernelObjectOwnership } from '../membership.ts'
 import { describeOwnershipConflict } from './kernel-reconciler.ts'
 
-/** A route metric that no overlay route uses. */
+/** A metric that no real route has, so that the route which `checkNetAdmin` deletes as a test never exists. */
 const unusedMetric = 4_000_000_156
 
 /**
@@ -42,7 +42,7 @@ export async function prepareVxlanDevice(
       hint: `remove it (ip link delete ${backend.device}), or choose another VNI in the network configuration`,
     })
   }
-  // Change only the device. The previous run's addresses, routes and entries carry traffic until the leases are known.
+  // Run only the link commands: the previous run's addresses and routes must stay until the leases have been read.
   const commands = plan.commands.filter(({ kind }) => /^(add|set|delete)-link$/.test(kind))
   if (commands.length === 0) await checkNetAdmin(kernel, ownership, signal)
   const [failure] = commands.length === 0 ? [] : await kernel.apply(commands, signal)
@@ -53,8 +53,8 @@ export async function prepareVxlanDevice(
 }
 
 /**
- * Whether the oldest lease with this MAC address has another public address; peers would send our packets there. It may
- * be this machine's own lease from before an address change.
+ * Whether the oldest lease with this MAC address has another public IP, to which peers would then send this machine's
+ * traffic. That lease may be this machine's own, from before its address changed.
  */
 function isMacClaimed({ view, backend }: JoinedOverlay, mac: string, { publicIp }: ExternalInterface): boolean {
   const claims = [...view.leaseCache.leases.values()].filter(({ attributes }) => {
@@ -66,8 +66,8 @@ function isMacClaimed({ view, backend }: JoinedOverlay, mac: string, { publicIp 
 }
 
 /**
- * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without it, the service must not acquire a lease or
- * write a subnet file.
+ * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without that capability, the service must not
+ * acquire a lease or write a subnet file.
  */
 async function checkNetAdmin(kernel: Kernel, { networks, routeProtocol }: Ownership, signal: AbortSignal) {
   const destination = `${networks[0]?.split('/')[0]}/32`

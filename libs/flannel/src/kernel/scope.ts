@@ -25,9 +25,7 @@ export function addPeerToDiffScope(
   if (mac !== undefined) macs.add(mac)
 }
 
-/**
- * Keeps only the routes, neighbours and FDB entries of the changed peers, and all links and addresses, which they need.
- */
+/** Keeps only the changed peers' routes, neighbours and FDB entries. All links and addresses are kept. */
 export const filterStateByDiffScope = (
   state: NetworkState,
   { destinations, gateways, macs }: IncrementalDiffScope,

@@ -30,8 +30,8 @@ export type HeldLease = {
   readonly attributes: LeaseAttributes
   readonly revision: Revision
   /**
-   * The time of that read or write, on both clocks. `ttlSeconds` is the TTL at that time; it is absent for a
-   * reservation.
+   * When the lease was last read or written, on the monotonic and the wall clock. `ttlSeconds` is the TTL at that
+   * time; it is absent for a reservation (a lease that never expires).
    */
   readonly atMonotonicMs: number
   readonly atWallMs: number

@@ -27,8 +27,8 @@ const backoff = { initialMs: 1000, maxMs: 60_000 }
  */
 const restoreApartMs = 60_000
 /**
- * How often the wall clock and the monotonic clock are compared, and the drift at which the TTL is read from the store
- * again.
+ * To detect a suspend or a clock change, the wall clock and the monotonic clock are compared at this interval. If they
+ * have drifted apart by more than `clockDriftMaxMs`, the lease's TTL is read from the store again.
  */
 const clockCheckMs = 30_000
 const clockDriftMaxMs = 10_000
@@ -214,7 +214,7 @@ async function reacquireLease(
 const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
-/** The monotonic time of the next renewal; infinite for a reservation. */
+/** The monotonic time of the next renewal; infinite for a reservation (a lease without a TTL). */
 function nextRenewalMs({ settings, clock, random, events }: JoinedOverlay, lease: HeldLease): number {
   if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
   const nowMs = clock.monotonicMs()

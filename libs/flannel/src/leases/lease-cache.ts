@@ -27,7 +27,7 @@ export type CachedLease = {
   readonly revision: Revision
   /** The revision that created the key. If two leases conflict, the older one wins. */
   readonly createdRevision: Revision
-  /** The time of the last read. `ttlSeconds` is the TTL at that time; it is absent for a reservation. */
+  /** When the lease was last read. `ttlSeconds` is its TTL at that time, absent if it never expires. */
   readonly readMonotonicMs: number
   readonly ttlSeconds?: number | undefined
 }
@@ -40,7 +40,7 @@ export type InvalidLeaseKey = {
   readonly reason: string
 }
 
-/** Grace period for leases that the store has lost. Running machines write theirs again within this time. */
+/** How long leases stay cached after a wipe or restore of the store. Running machines rewrite theirs in this time. */
 const afterLossMs = 30_000
 
 /** The valid leases and the invalid keys below `subnets`. */
@@ -49,8 +49,8 @@ export type LeaseCache = {
   readonly leases: ReadonlyMap<string, CachedLease>
   readonly junk: ReadonlyMap<Key, InvalidLeaseKey>
   /**
-   * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, the store has
-   * lost them and the machines still run. Such leases are kept for 30 seconds, unless a new lease contradicts them.
+   * Updates the cache from the store's entries. If all leases vanish at once, or the store was replaced, their machines
+   * probably still run, so the leases stay for 30 seconds, unless a new one overlaps them or has their public IP.
    * @returns whether any lease changed, the newly found invalid keys, and the number of leases that the store just lost
    */
   readonly read: (
@@ -69,7 +69,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
   const seen = new Map<Key, KvEntry>()
   const leases = new Map<string, CachedLease>()
   const junk = new Map<Key, InvalidLeaseKey>()
-  /** The leases that the store has lost, by short key, with the end of their grace period. */
+  /** The leases that vanished in a wipe of the store, by last key segment, with the end of their grace period. */
   const lost = new Map<string, number>()
   const shortKey = (key: Key): string => key.slice(subnets.length + 1)
 
@@ -168,7 +168,7 @@ export function createLeaseCache(subnets: Key): LeaseCache {
 
 type Times = Pick<CachedLease, 'readMonotonicMs' | 'ttlSeconds'>
 
-/** Whole seconds until the lease expires, negative after that; `undefined` for a reservation. */
+/** Whole seconds until the lease expires, negative after that; `undefined` if it has no TTL. */
 export const expiresInSeconds = (lease: Times, monotonicMs: number): number | undefined =>
   lease.ttlSeconds === undefined
     ? undefined

@@ -1,4 +1,4 @@
-/** Removes leases from the store in a way that machines with the original daemon notice. */
+/** Deletes a lease from the store with an event that peers running the original flanneld can handle. */
 import type { Conflict, Key, Kv, Revision } from '@cluster/kv'
 import type { Result } from '@cluster/prelude'
 

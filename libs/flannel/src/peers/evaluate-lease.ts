@@ -42,7 +42,7 @@ export type LeaseRejectionCause =
   | 'over-store'
   | 'claimed'
 
-/** The decision about another machine's lease. */
+/** Whether another machine's lease is accepted as a peer to route to, and if not, why. */
 export type PeerDecision =
   | { readonly kind: 'peer'; readonly lease: CachedLease; readonly peer: Peer }
   | {
@@ -61,7 +61,7 @@ export type LocalNodeFacts = LocalNode & {
   readonly backend: Backend
   /** The key of our own lease. */
   readonly ownKey: string
-  /** Names of devices that are ours. */
+  /** The names of the network devices that the overlay owns. */
   readonly devices: ReadonlySet<string>
 }
 
@@ -110,7 +110,7 @@ export function extractLocalTopology(
     state.addresses.flatMap(({ address }) => {
       const net = parseNet4(address)
       const ip = parseIp4(address.split('/')[0] ?? '')
-      // Skip addresses inside the overlay: another check covers them, and they change with every container.
+      // Skip addresses inside the overlay: `evaluateLease` rejects them anyway, and they change with every container.
       if (net === undefined || ip === undefined || net4Contains(network, ip)) return []
       return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + addressCount4(net.length) - 1)]
     }),
@@ -171,8 +171,8 @@ export function evaluateLease(
 }
 
 /**
- * The link kinds that lead out of the machine. A bridge, dummy or veth inside the overlay network belongs to
- * containers.
+ * The kinds of network device that connect to a physical network (`''` is hardware). A bridge, dummy or veth with a
+ * route inside the overlay network belongs to containers, and is not a conflict.
  */
 const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
 

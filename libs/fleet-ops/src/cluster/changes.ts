@@ -29,7 +29,7 @@ export async function* watchClusterChanges(context: OpsContext): AsyncGenerator<
         trigger.notify()
       }
     } catch (error) {
-      // Poll instead. If the cause is more than a missing route, the caller's own requests report it.
+      // Fall back to polling. The error is dropped: if fleetd is really failing, the caller's own requests fail too.
       stream = isClusterError(error, 'fleet-api/unsupported') ? 'unsupported' : 'closed'
       trigger.notify()
     }

@@ -18,8 +18,8 @@ export const accessVerbs: readonly string[] = /* @__PURE__ */ (() => Object.valu
 export type AccessQuestion = { readonly user: string; readonly verb: string; readonly subject?: string | undefined }
 
 /**
- * @returns the decision with the deciding rule, which is absent if roles are not enforced for this user; `undefined` for
- * an unknown verb or a missing unit
+ * Predicts whether fleetd allows the user's action. `rule` is absent if roles are not enforced for this user.
+ * @returns `undefined` for an unknown verb, or if the verb needs a unit and none is given
  */
 export async function checkAccess(
   context: OpsContext,
@@ -37,7 +37,7 @@ export async function checkAccess(
   return { isAllowed: kind === 'allow', rule }
 }
 
-/** Whether the unit is an instance with the text of its stored template. The right to run it includes creating and destroying it. */
+/** Whether the unit is an unmodified instance of a stored template; the `run` right may create and destroy those. */
 async function followsTemplate({ fleet, signal }: OpsContext, unit: string): Promise<boolean> {
   const { isInstance = false, template = '' } = parseFleetName(unit) ?? {}
   const original = isInstance ? await fleet.getUnit(template, signal) : undefined

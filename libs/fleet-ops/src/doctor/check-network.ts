@@ -57,7 +57,7 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
       'this machine is in no cluster: "fleetctl cluster init" or "join"; or alone: systemctl enable --now kvd'
     return parts.map((part) => (part.state === 'error' && part.about === 'store' ? { ...part, hint } : part))
   }
-  // Prefer fleetd's list: `peers` in fleet.conf is as old as this machine's join.
+  // Prefer fleetd's member list: `peers` in fleet.conf was written when this machine joined, and may be outdated.
   const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
   if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
   const tls = await readTls(probe, setting, 'api')

@@ -154,7 +154,7 @@ function summaryOf(loads: ReadonlyMap<string, number>): ClusterLoadSummary {
   return { machines: loads.size, units, busiest }
 }
 
-/** Predicts how units would be rescheduled if one group of machines, as simulated by `simulateMachineLosses`, were lost. */
+/** Predicts how units would be rescheduled after one of the machine losses that `simulateMachineLosses` simulated. */
 export const predictMachineLossImpact = (
   planner: Planner,
   { machines, outcome }: MachineLossOutcome,

@@ -70,8 +70,8 @@ export async function expandQuadletArguments(
     const isAsked = (path: string | undefined): boolean => {
       if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
       if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
-      // A generated unit without a source path installs the files that the others refer to. Skip it if it
-      // belongs to a whole folder, whose other units need it.
+      // The unit without a source path is a helper that installs referenced files, such as env files, on the machine.
+      // Skip it if it serves a whole folder, because the folder's other units still need it.
       return path === asked.set.only || (path === undefined && draft === asked)
     }
     const isMeant = ({ name, path }: QuadletUnit): boolean =>
@@ -86,8 +86,8 @@ export async function expandQuadletArguments(
 }
 
 /**
- * If a file's folder is in the cluster already, translates the whole folder, so that the units are identical and none
- * is rescheduled.
+ * If a Quadlet file's folder was submitted as a whole before, translates the whole folder again. The generated units
+ * then equal the stored ones, so none is rescheduled.
  */
 function asPartOfFolder(
   draft: TranslatedQuadletSet,
@@ -111,7 +111,7 @@ function isInPod({ set, services }: TranslatedQuadletSet, container: string): bo
   return services.some(({ path, needs }) => path === container && needs.includes(pod))
 }
 
-/** The folder's name in the cluster; `undefined` for paths such as `./` and `../`. */
+/** The sanitised last path element, which names the folder's units as a group; `undefined` for `./` and `../`. */
 function folderName(folder: string): string | undefined {
   const last = folder.split('/').findLast((part) => /[^.]/.test(part))
   return last === undefined ? undefined : nameOnMachines(last)

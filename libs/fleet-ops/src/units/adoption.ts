@@ -32,7 +32,7 @@ export function planAdoption(
   }
 }
 
-/** Checks one unit and pins it to this machine. A string is the reason why it cannot be adopted. */
+/** Checks that the cluster can take over a local unit, and adds `MachineID=`. Otherwise returns the reason as text. */
 function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | string {
   const { name, files, activeState } = own
   const [file] = files

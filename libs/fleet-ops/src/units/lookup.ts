@@ -103,7 +103,7 @@ export function findSimilarUnitNames(
   const stem = (text: string): string => text.replace(/(@.*)?\.[^.]*$/, '')
   const word = stem(isTypeOdd ? typed : name)
   const stems = [...new Set(known.map(stem))]
-  // A name of one or two letters is within the edit distance of too many others.
+  // Suggest no near matches for a name of one or two letters: too many other names are only a few edits away.
   const near = stems.includes(word) ? [word] : word.length < 3 ? [] : nearestWords(word, stems)
   return near.flatMap((word) => known.filter((each) => stem(each) === word))
 }

@@ -21,7 +21,7 @@ export type ActivateOptions = {
   readonly timeoutMs?: number | undefined
 }
 
-/** Starts those submitted units again that have failed or exited, then waits until all are loaded or running. */
+/** Waits until all submitted units are loaded or running. `start` first starts failed or exited units again. */
 export async function* activateUnits(
   context: OpsContext,
   submitted: readonly SubmittedUnit[],
@@ -44,7 +44,7 @@ export async function* activateUnits(
 }
 
 /**
- * Handles a unit that had the target state already.
+ * Handles a unit that already had the requested target state: `start` starts it again if it has failed or exited.
  *
  * @returns the unit if there is something to wait for
  */
@@ -67,7 +67,7 @@ async function* ensureActive(
       ? (await catchUnsupportedRoute(context.fleet.why(name, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
-  // The original fleetd restarts only by target state, which would stop a global unit on healthy machines too.
+  // With the original fleetd a restart toggles the target state, which would also stop a global unit where it runs.
   if (hasExited && !(isOriginal && isGlobal))
     return (yield* relaunch(context, unit, { kind: 'start' }, timeoutMs)) ?? 'failed'
   if (isOriginal) return waitForOriginals ? unit : 'done'
@@ -81,7 +81,7 @@ const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
   state.hash !== hash ||
   (isUnitRunning(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
 
-/** A service is active as soon as it is forked. While the agent's check is pending, it may still fail its start. */
+/** systemd reports a service as active once it is forked, so also wait for the agent's result of the start. */
 const hasStarted = (state: FleetUnitState): boolean => isUnitRunning(state) && state.report?.start?.status !== 'pending'
 
 const isLoaded = ({ loadState }: FleetUnitState): boolean => loadState === 'loaded'

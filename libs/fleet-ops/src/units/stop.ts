@@ -1,6 +1,6 @@
 /**
- * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other units
- * if one request fails (docs/rules/fleet.md §10.3, trap 23).
+ * Stop and unload. Both consider the target state and the actual state of a unit, and both continue with the other
+ * units if one request fails (docs/rules/fleet.md §10.3, trap 23).
  */
 import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
 import { triggeredUnitName } from '@cluster/unit-file'
@@ -53,7 +53,7 @@ export async function* stopUnits(
   return !hasFailed
 }
 
-/** How to stop a unit. `order`, a one-time command, is for one that runs without the target state `launched`. */
+/** How to stop a unit. `order` sends a one-time stop command, for a running unit whose target state is `loaded`. */
 type StopStep = 'retarget' | 'order' | 'wait' | 'nothing' | 'refuse'
 
 const targetStateOf = { stop: 'loaded', unload: 'inactive' } as const
@@ -113,7 +113,7 @@ async function* requestStop(
   }
 }
 
-/** A machine that has just received a unit needs this long to publish a state; ask only then whether it is lost. */
+/** Wait this long before asking whether a silent machine is lost: it may just not have published a unit state yet. */
 const firstStateMs = 1000
 
 async function* waitForStop(

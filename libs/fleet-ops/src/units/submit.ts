@@ -130,7 +130,7 @@ async function* send(
         continue
       }
       const { options } = step
-      // fleetd refuses to "replace" a unit by the same text only if the request has no target state.
+      // `submit` sends no target state. Only then does fleetd reject a replacement whose text is unchanged.
       const outcome = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
       for (const text of newWarnings(unit, options, outcome)) yield { kind: 'daemon-warning', unit, text }
       const expectedHash = hashOptions(options)
@@ -151,7 +151,7 @@ async function* send(
 const needsRetarget = ({ targetState }: FleetUnit, verb: SubmitCommandName): boolean =>
   verb !== 'submit' && targetState !== 'launched' && targetState !== targetStateByVerb[verb]
 
-/** fleetd runs the same check as `planSubmission`, so drop the kinds of warnings that were already yielded as notices. */
+/** fleetd's warnings, without the kinds that `planSubmission` has already reported from the same local check. */
 function newWarnings(name: string, options: readonly UnitOption[], outcome: PutUnitResult): readonly string[] {
   if (outcome.warnings.length === 0) return []
   const checked = checkUnit(name, [{ path: name, text: renderOptions(options) }])

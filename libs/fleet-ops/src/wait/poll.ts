@@ -1,4 +1,4 @@
-/** The one polling loop: back-off, a timeout, and tolerance of a fleetd that restarts. */
+/** The polling loop that all waits share. It backs off, times out, and retries while fleetd restarts. */
 import { systemClock } from '@cluster/prelude/system'
 import { isAborted, type OpsContext } from '../context.ts'
 

@@ -35,7 +35,7 @@ export type AwaitedStartRequest = {
 /** Derives a start's outcome from a machine's unit state and the time since the launch; `undefined` if pending. */
 export type StartOutcomeChecker = (state: FleetUnitState, elapsedMs: number) => StartOutcome | undefined
 
-/** If a unit fails for lack of another one that is being started with it, allow this long for the agent's retry. */
+/** If a unit fails because of a dependency that the same command is starting, allow this long for the agent's retry. */
 const dependencyGraceMs = 5000
 
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
@@ -51,7 +51,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
       if (loadState === 'loaded') return { kind: 'up' }
       return elapsedMs < staleStateGraceMs && isSameState(before, state) ? undefined : { kind: 'failed' }
     }
-    // An agent never accepts the one-time start command for a unit that it cannot load.
+    // An agent never acknowledges a start command for a unit that it cannot load, so fail instead of waiting for ever.
     if (order !== undefined && !hasAgentAcceptedOrder(report, order))
       return loadState === 'loaded' || elapsedMs < staleStateGraceMs ? undefined : { kind: 'failed' }
     // While the agent retries a start, the failure reason is only in `report.start`, not in `report.reason`.
@@ -74,7 +74,7 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
   return outcome === 'up' && hasCrashed ? { kind: 'failed' } : { kind: outcome }
 }
 
-/** Whether systemd refused to restart the unit, for example because its new text is invalid, and the old run continues. */
+/** Whether systemd refused to restart the unit, for example for an invalid new text, so the old process still runs. */
 export function isRestartRefused(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
   const hasJobFailed = job !== undefined && !['running', 'done', 'skipped'].includes(job.result)

@@ -62,8 +62,8 @@ const hasDoneStop = ({ report }: FleetUnitState): boolean =>
   report?.job?.kind === 'stop' && report.job.result === 'done'
 
 /**
- * The outcome on one machine. An agent of the original fleet counts as done; `checkStopOutcome` then uses fleet's current
- * state.
+ * The outcome of a stop on one machine; `undefined` while pending. An original fleet agent sends no report and counts
+ * as stopped here; `checkStopOutcome` then relies on the unit's `currentState`.
  */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {
   const { report } = state

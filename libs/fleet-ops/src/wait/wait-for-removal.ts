@@ -11,7 +11,7 @@ export type RemovalOptions = {
   readonly timeoutMs?: number | undefined
 }
 
-/** A dead machine's states stay published until their TTL expires. Give up on a unit that shows no progress this long. */
+/** Stop waiting after this time unless a stop job runs: a dead machine's states stay published until their TTL ends. */
 const idleMsMax = 20_000
 
 /** Waits until no machine reports the destroyed units. @returns those still reported, in order, with states */

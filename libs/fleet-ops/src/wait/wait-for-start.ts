@@ -120,7 +120,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
     const events: StartEvent[] = []
     if (reachedMs === undefined && hasReachedState(targetState, status, unit.expectedHash)) {
       reachedMs = elapsedMs
-      // In a one-time restart the unit stays `launched` throughout, so its `reached` event is delayed until it is up.
+      // A restart command (order) leaves the state `launched` throughout, so `reached` is delayed until the unit is up.
       if (order === undefined) events.push(reached)
     }
     if (state === undefined || (reachedMs === undefined && state.report === undefined)) return { isDone: false, events }

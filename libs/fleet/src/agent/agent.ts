@@ -72,7 +72,7 @@ export function createAgent(options: AgentOptions) {
   const isActionable = (view: ClusterView, unit: string): boolean =>
     !view.unreadableUnits.has(unit) && !dataLossGuard.protects(unit) && managed.get(unit).activity.kind !== 'unloading'
 
-  /** A service that ended on another machine is loaded but not run again. */
+  /** Marks a service that has already run to completion, so that the planner loads it but does not run it again. */
   const withEndedRun = (unit: TargetUnit, view: ClusterView): TargetUnit =>
     managed.get(unit.name).lifecycle.kind === 'absent' && hasRunToCompletion(view.units.get(unit.name), here)
       ? { ...unit, hasEnded: true }

@@ -1,11 +1,11 @@
 /**
- * Per-unit back-off: after a failed task only that unit waits for the retry (docs/rules/fleet.md trap 11). A new text or
- * target state is tried at once. Pure.
+ * Per-unit back-off: after a failed task only that unit waits for the retry (docs/rules/fleet.md trap 11). A new unit
+ * file or target state is tried at once. Pure.
  */
 import { jitteredBackoffMs } from '@cluster/prelude'
 import type { AgentStep } from './round-plan.ts'
 
-/** Consecutive failures for one `key`, and the time of the next try. */
+/** Consecutive failures and the time of the next try. `key` identifies what failed; a new key resets the count. */
 export type BackOff = { readonly key: string; readonly failures: number; readonly untilMs: number }
 
 const backoff = { initialMs: 500, maxMs: 30_000 }

@@ -1,6 +1,6 @@
 /**
  * The agent's checkpoint: state that must survive a crash of fleetd, but not a reboot. It has the revision of the
- * machine key, the launched units and the orders taken. fleetd keeps the file in `/run`, which a reboot clears.
+ * machine key, the launched units and the one-time commands already run. The file is in `/run`, which a reboot clears.
  */
 
 import { describeError, type Logger } from '@cluster/prelude'
@@ -22,13 +22,13 @@ const checkpointSchema = v.object({
   bootId: v.string(),
   /** Revision of the last write of the machine key. */
   presenceRevision: v.optional(v.number()),
-  /** The units that the agent has started, each with the hash of its text at that time. */
+  /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
   /** The launched units whose start request may not have reached systemd. */
   starting: v.array(v.string()),
   /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
   orders: byUnit,
-  /** Running units that the store has lost: `unknown` until they are submitted again, then `known`. */
+  /** Units kept running after the store lost its data: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,
 })
 

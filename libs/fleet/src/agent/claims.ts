@@ -14,7 +14,7 @@ import type { AtMostOneClaim, AtMostOneClaimOutcome } from '../registry/claim-wr
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
-/** Time between killing an `AtMostOne=true` unit and the expiry of its lock, for busy machines and clock drift. */
+/** Safety margin between killing an `AtMostOne=true` unit and the expiry of its lock, against load and clock drift. */
 const marginMs = 2000
 const retryMs = 500
 

@@ -34,7 +34,7 @@ export const agentControllers: ControllerFactory = (context) => {
   }
 
   const agentController: Controller = {
-    // An unregistered machine still renews its `AtMostOne` locks, and unloads duplicate units if its ID is taken.
+    // Before it registers, the agent must renew `AtMostOne` locks, and unload units if another machine has its ID.
     startsUnregistered: true,
     async run(signal) {
       await agent.run(signal)

@@ -12,7 +12,7 @@ import type { UnitCompletionRecord } from '../registry/codec.ts'
 
 export type MachineAndBootId = { readonly machine: string; readonly bootId: string }
 
-/** The boot ID of a unit that had already ended when it moved here. A reboot of this machine does not run it again. */
+/** Placeholder boot ID for a unit that completed on another machine, so that a reboot here does not run it again. */
 const ranElsewhere = ''
 
 /** Whether the agent must not start a launched unit, because the unit has already run to its end. */
@@ -51,7 +51,7 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
     .otherwise(() => 'as-is')
 }
 
-/** systemd's own exit codes mean that the program never ran. Another machine may have what is missing here. */
+/** With exit codes 200 to 243, systemd failed before it ran the program, so the unit may run again if it moves. */
 const isBeforeTheProgram = ({ exit }: UnitRuntimeState): boolean =>
   exit?.kind === 'exited' && exit.status >= 200 && exit.status <= 243
 

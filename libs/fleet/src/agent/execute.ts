@@ -87,7 +87,7 @@ export async function runUnitSteps(
   await each(of('stop'), ({ unit }) => units.stop(unit))
   const start = ({ kind, unit }: AgentStep): Promise<void> =>
     kind === 'restart' ? units.restart(unit) : units.start(unit)
-  // systemd refuses to start a socket whose service is running, so all triggers are started before any service.
+  // systemd refuses to start a socket whose service is running, so sockets, timers and paths start first.
   for (const some of triggersThenOthers(starts)) await each(some, start)
   return { isReloadPending: isPending }
 }

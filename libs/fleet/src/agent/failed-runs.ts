@@ -15,7 +15,7 @@ export function lastFailureStates(
     if (!activeState.endsWith('activating')) continue
     const earlier = before.get(unit)
     if (result !== 'success') runs.set(unit, { ...runtime, activeState: 'activating', subState: 'auto-restart' })
-    // A new job or a new text is a new attempt, so the earlier failure is dropped.
+    // A new systemd job or a changed unit file is a new attempt, so the earlier failure is dropped.
     else if (earlier !== undefined && earlier.hash === hash && job?.result !== 'running') runs.set(unit, earlier)
   }
   return runs

@@ -55,7 +55,7 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
       })
       return undefined
     },
-    /** Drops the cached lines of all other units. */
+    /** Drops the cached log lines of every unit that is not a key of `all`. */
     keepOnly(all: ReadonlyMap<string, unknown>): void {
       for (const unit of known.keys()) if (!all.has(unit)) known.delete(unit)
     },

@@ -46,26 +46,26 @@ export const isLoadedOrLoadFailed = ({ lifecycle, failure }: ManagedUnit): boole
 
 /** The part of a unit's state that the publisher needs. */
 export type UnitSummary = {
-  /** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+  /** Hash of the unit file that the unit was launched with; `undefined` if it is not launched. */
   readonly launchedHash: string | undefined
   /** Changes with every start that systemd accepts. */
   readonly startId: number | undefined
   /** Whether the last call to systemd for this unit has failed. */
   readonly hasStepFailed: boolean
-  /** Hash of the text on disk, or of the text in the registry if the unit could not be loaded. */
+  /** Hash of the unit file on disk, or of the one in the registry if the unit could not be loaded. */
   readonly hash: string | undefined
   /** ID of the last start, stop or restart command that the agent carried out or tried. */
   readonly order: string | undefined
   /** The systemd call that failed, or the start that the agent postpones, with the reason. */
   readonly problem: (Pick<AgentUnitReport, 'job'> & { readonly reason: UnitFailureReason }) | undefined
-  /** Until this time a refused start is reported as still running: a missing dependency may be about to arrive. */
+  /** Until then, a start that systemd refused is reported as pending: a missing dependency may be loaded shortly. */
   readonly pendingUntilMs: number | undefined
 }
 
 /** Units that one fleetctl command starts may reach a machine up to this long after each other. */
 export const unitBatchArrivalWindowMs = 1000
 
-/** @param registryHash hash of the unit's text in the registry */
+/** Extracts what the publisher needs from a unit's state. @param registryHash hash of the registry's unit file */
 export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
   const { activity, startJob, failure, refusal } = unit
   return {

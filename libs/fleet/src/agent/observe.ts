@@ -60,7 +60,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
   return wasFailureCleared
 }
 
-/** The unit's hash and target state as one key. Failures and back-offs end when it changes. */
+/** The unit file's hash and the target state as one string. A unit's failure and back-off are reset when it changes. */
 export function unitHashAndTarget({ units }: ClusterView, unit: string): string {
   const { hash, targetState } = units.get(unit) ?? {}
   return `${hash} ${targetState}`

@@ -12,7 +12,7 @@ export type StatePublishTask =
   /** Creates the `job-state` key, which says that this machine has launched the unit. */
   | { readonly kind: 'start-heartbeat'; readonly unit: string }
   | { readonly kind: 'refresh-heartbeat'; readonly unit: string }
-  /** Records the time of a stop without a write. The heartbeat is removed `stopReportDelayMs` later. */
+  /** Remembers when the unit stopped; writes nothing. Its `job-state` key is deleted `stopReportDelayMs` later. */
   | { readonly kind: 'note-stop'; readonly unit: string }
   | { readonly kind: 'stop-heartbeat'; readonly unit: string }
 
@@ -28,8 +28,8 @@ export type LastPublishedState = {
 
 /**
  * How long a stopped unit is still reported as launched. `restart` in fleet's own fleetctl sets `loaded`, waits until
- * the unit is *launched*, and then sets `launched` (trap 25). If it saw the stop at once, it would wait for ever.
- * fleet's agents delay stops by the same time (trap 4).
+ * the unit is *launched*, and then sets `launched`. If it saw the stop at once, it would wait for ever. The original
+ * agent delays stops by the same time. Source: docs/rules/fleet.md traps 4 and 25.
  */
 export const stopReportDelayMs = 1000
 

@@ -48,8 +48,8 @@ export function createUnitStatePublisher(
     const view = observed.view()
     if (view === undefined) return
     if (resync) {
-      // Published keys may have expired meanwhile. Take over the states in the view, so that stale ones from an earlier
-      // fleetd process are removed.
+      // Published keys may have expired meanwhile. Restart from the states that the registry has for this machine, so
+      // that stale ones from an earlier fleetd process are removed.
       published.clear()
       writtenEnds.clear()
       for (const [unit, states] of view.states) {
@@ -93,8 +93,8 @@ export function createUnitStatePublisher(
         await registry.removeState(unit, machine, signal)
         return { state: undefined }
       case 'start-heartbeat': {
-        // A heartbeat of a unit that is being destroyed would bring its directory back (docs/rules/fleet.md trap 42).
-        // That of a unit that has moved away belongs to its new machine.
+        // Write no `job-state` key for a destroyed unit: it would recreate the unit's directory in the store
+        // (docs/rules/fleet.md trap 42). If the unit has moved, its new machine owns the key.
         const stored = observed.view()?.units.get(unit)
         if (stored === undefined || (stored.machine ?? machine) !== machine) return undefined
         await registry.keys.heartbeat(unit).put(machine, { ttlSeconds: stateTtlSeconds, signal })
@@ -126,7 +126,7 @@ export function createUnitStatePublisher(
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
     if (view === undefined || registration.registrationStatus() !== 'registered') return retryAfterMs
-    // Read the agent's state before systemd's, so a start or stop command is never reported before its job.
+    // Read the agent's state before systemd's, or a new command ID could be published with the previous job's result.
     const all = summaries()
     const runtimes = await runtimeCache.list()
     const nowMs = clock.monotonicMs()

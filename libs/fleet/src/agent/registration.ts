@@ -48,7 +48,7 @@ export function createRegistration(options: RegistrationOptions) {
   const ownId = machine().id
   let isRegistered = false
   let currentUntilMs = Number.NEGATIVE_INFINITY
-  /** The value of a write whose outcome is unknown. A key with this value may be this machine's own. */
+  /** The value of the last failed heartbeat, which may have been stored anyway. A key with this value is ours. */
   let inDoubt: string | undefined
   let refusedSinceMs: number | undefined
   /** When the existing key with this machine's ID will have expired, unless a live machine renews it. */
@@ -85,7 +85,7 @@ export function createRegistration(options: RegistrationOptions) {
     found.revision === checkpointer.record().presenceRevision ||
     found.value === inDoubt ||
     found.ttlSeconds === undefined ||
-    // The key is this machine's last heartbeat before a restart: its reply was lost, or the store changed.
+    // The long-TTL key that fleetd wrote before a restart, whose revision is unknown (lost reply, or a new store).
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const heartbeat = async (signal: AbortSignal): Promise<void> => {

@@ -1,4 +1,4 @@
-/** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start verdict. */
+/** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
 import { diagnose, type UnitRuntimeState, withContainerError } from '@cluster/unit-manager'
@@ -14,7 +14,7 @@ import { isScheduledHereOrGlobal } from './target.ts'
 
 /** Everything that this machine has to publish about its units at one moment. */
 export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 'launched'> & {
-  /** The value for each unit's `ended` key; `undefined` deletes it. Units that are absent keep theirs. */
+  /** Each unit's completion record (its `ended` key); `undefined` deletes it. Units without an entry keep theirs. */
   readonly ends: ReadonlyMap<string, UnitCompletionRecord | undefined>
   /** Monotonic time at which the report changes without any event; `Infinity` if it does not. */
   readonly changesAtMs: number

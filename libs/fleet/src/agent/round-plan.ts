@@ -41,7 +41,7 @@ export type AgentRoundInput = {
   readonly mayWait: (unit: string) => boolean
 }
 
-/** The reason kind of a start that waits for a dependency which follows the unit here by `MachineOf=`. */
+/** The `UnitFailureReason.kind` of a start that waits for a dependency that `MachineOf=` will soon schedule here. */
 export const awaitingMachineOfReason = 'comes-along'
 
 /** Returns this round's steps, and the unit starts that are postponed. `runUnitSteps` sorts the steps into phases. */
@@ -160,8 +160,8 @@ function* startsWithoutClaim(
 }
 
 /**
- * Units whose `MachineOf=` names a unit of this machine, and that are not scheduled here yet. If such a unit is missing
- * at the start of one that `Wants=` it, systemd never starts it later.
+ * Units whose `MachineOf=` names a unit of this machine, and that are not scheduled here yet. A unit that `Wants=` one
+ * of them must wait for it, because systemd does not start a wanted unit that is loaded later.
  */
 function followersOf({ view, wanted, ownId }: AgentRoundInput): ReadonlySet<string> {
   const found = new Set<string>()

@@ -26,7 +26,7 @@ export type StartOutcomeInput = {
   readonly options: readonly UnitOption[]
   /** Whether the target state on this machine is `launched`. */
   readonly isTargetLaunched: boolean
-  /** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+  /** Hash of the unit file that the unit was launched with; `undefined` if it is not launched. */
   readonly launchedHash: string | undefined
   /** Changes with every start that systemd accepts; `undefined` if this process has made none since the last stop. */
   readonly startId: number | undefined
@@ -38,7 +38,7 @@ export type StartOutcomeInput = {
 /** A service without readiness notification must stay active this long: many exit right after they are forked. */
 const minUptimeMs = 1000
 /**
- * Minimum uptime after a restart. One restart is no failure: a service is restarted when its socket unit arrives late.
+ * Required uptime after a restart. One restart is normal: the agent restarts a service whose socket is loaded later.
  */
 const minUptimeAfterRestartMs = 3000
 /** A service that keeps restarting for this long has failed, even if systemd gives no reason. */
@@ -72,7 +72,7 @@ export function checkStartOutcome(
   const isFailed =
     check.start.status === 'failed' || (check.start.status === 'pending' && before.start.status === 'failed')
   if (!isFailed) return check
-  // systemd forgets the reason when it begins the next run.
+  // Keep the earlier failure reason, because systemd forgets it when it restarts the unit.
   return { ...check, start: { status: 'failed', reason: reason ?? before.start.reason ?? check.start.reason } }
 }
 

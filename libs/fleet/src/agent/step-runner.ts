@@ -20,7 +20,7 @@ export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache'
   readonly managed: ManagedUnits
   /** Called after every step, because the state to publish may have changed. */
   readonly onActed: () => void
-  /** Called when an unload has ended that outlasted its round. */
+  /** Called when a slow unload, which went on in the background after its reconcile round, has finished. */
   readonly onSlowUnloadEnded: () => void
   readonly clock: Clock
   readonly random: Random

@@ -12,7 +12,7 @@ const triggerTypes: ReadonlySet<string> = new Set(['socket', 'timer', 'path', 'a
 export const isTriggerUnit = (name: string): boolean => triggerTypes.has(typeOf(name))
 
 /**
- * Whether a trigger's start job failed because the unit that it activates is not loaded or already runs. This is
+ * Whether systemd refused to start a socket, timer or path because its service is not loaded or already runs. This is
  * temporary: the agent's other steps resolve it.
  */
 export const wasTriggerStartRefused = (
@@ -29,7 +29,7 @@ export const wasTriggerStartRefused = (
 export const pulledInUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
   withTriggered(name, options, ['Requires', 'BindsTo', 'Wants', 'Upholds'])
 
-/** The units that this unit needs: it is stopped with them, or fails to activate them. */
+/** The units that this unit needs: those in `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=`, and any it activates. */
 export const requiredUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
   withTriggered(name, options, ['Requires', 'Requisite', 'BindsTo', 'PartOf'])
 

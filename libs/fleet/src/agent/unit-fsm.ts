@@ -21,13 +21,13 @@ export type UnitLifecycle =
   /** The file exists but systemd does not find it: the agent crashed in the middle of a load. */
   | { readonly kind: 'unlinked'; readonly hash: string | undefined }
   | { readonly kind: 'loaded'; readonly hash: string | undefined }
-  /** Started with the text `launchedHash`, and not stopped since. The run itself may have ended. */
+  /** Started from the unit file with `launchedHash`, and not stopped by the agent since. It may have exited. */
   | { readonly kind: 'launched'; readonly hash: string | undefined; readonly launchedHash: string }
 
 /** What the agent is doing with the unit right now. */
 export type AgentUnitActivity =
   | { readonly kind: 'idle' }
-  /** The start is postponed. `followerWaitSinceMs`: since when it has waited for a unit that follows it by `MachineOf=`. */
+  /** The start is postponed. `followerWaitSinceMs`: when it began to wait for a unit that `MachineOf=` moves here. */
   | { readonly kind: 'held'; readonly reason: UnitFailureReason; readonly followerWaitSinceMs: number | undefined }
   /** The current round is about to ask systemd for the start. */
   | { readonly kind: 'starting' }
@@ -184,11 +184,11 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
 export const unitFileHashOnDisk = ({ lifecycle }: ManagedUnit): string | undefined =>
   lifecycle.kind === 'absent' ? undefined : lifecycle.hash
 
-/** Hash of the text that the unit was launched with; `undefined` if it is not launched. */
+/** Hash of the unit file that the unit was launched with; `undefined` if it is not launched. */
 export const unitFileHashAtLaunch = ({ lifecycle }: ManagedUnit): string | undefined =>
   lifecycle.kind === 'launched' ? lifecycle.launchedHash : undefined
 
-/** The key under which a step's failures are counted. Unloads have their own, so failed starts delay none. */
+/** The key under which a step's failures are counted. Unloads have their own, so a failed start never delays one. */
 export const stepBackOffKey = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 
@@ -203,7 +203,7 @@ const afterLoad = (
     .returnType<UnitLifecycle>()
     // A service that ended on another machine is loaded but not run again.
     .with({ hasEndedElsewhere: true, hash: P.string }, (load) => ({ kind: 'launched', hash, launchedHash: load.hash }))
-    // New text for a running unit: `launchedHash` now differs, so the planner restarts it.
+    // The unit file of a running unit has changed: `hash` now differs from `launchedHash`, so the planner restarts it.
     .with({ before: { kind: 'launched' } }, (load) => ({ ...load.before, hash }))
     .otherwise(() => ({ kind: 'loaded', hash }))
 

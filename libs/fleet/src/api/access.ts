@@ -74,7 +74,7 @@ async function authenticateByHeader(
   const name = decodeUtf8ByteString(basic.user)
   const { roles = [], tokenHash, passwordId } = users.get(name) ?? {}
   if (tokenHash === hashOf(basic.password)) return { kind: 'user', name, roles }
-  // An agent has no right to read password hashes from the store, so it cannot check a password.
+  // A machine with an agent's certificate may not read password hashes from the store, so it cannot check a password.
   if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyDenialMessage)
   const password = Buffer.from(basic.password, 'latin1')
   const login = await logins.tryPassword({ address, user: name, password, passwordId })

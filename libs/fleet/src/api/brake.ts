@@ -20,7 +20,7 @@ export const getRescheduleBrake: RouteHandler<'brake'> = async ({ readView }, { 
 }
 
 /**
- * Lets the engine move units off the lost machines that the reschedule brake holds now. Later losses are braked again.
+ * Resumes paused rescheduling for the machines that are lost now. A later mass loss of machines pauses it again.
  */
 export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
   const view = await readView(1, signal)

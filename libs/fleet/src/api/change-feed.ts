@@ -26,7 +26,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
   const triggers = new Set<Trigger>()
   /** The history is complete for all revisions after this one. */
   let knownAfter = Number.POSITIVE_INFINITY
-  /** Creating a unit takes several writes. Until the last one, the unit is not in the view, but it is not "gone" either. */
+  /** Units that clients know. Only these get `unit-gone`; a unit that is still being created is absent too. */
   let listedUnits = new Set<string>()
   const isVisible = (changed: ChangedEntity, { units }: ClusterView): boolean => {
     if (changed.kind !== 'unit') return true

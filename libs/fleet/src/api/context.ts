@@ -48,7 +48,7 @@ export type ApiContext = {
   readonly certificates?: ListCertificates | undefined
   /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
-  /** The ID of this machine, if it has only an agent's restricted rights in the store. API callers then get no more. */
+  /** This machine's ID, if it has only an agent's rights in the store. API callers are then limited to those rights. */
   readonly agent?: string | undefined
 }
 

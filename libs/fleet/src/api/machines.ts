@@ -31,7 +31,7 @@ export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }
   return customReply(undefined, { headers: [jsonContentType] })
 }
 
-/** An empty `value` removes the key, and hides a value from the machine's own configuration. */
+/** One metadata change. An empty `value` removes the key, even if the machine's own configuration sets it. */
 export type MetadataWrite = { readonly machine: string; readonly name: string; readonly value: string }
 
 /** Parses the body of `PATCH machines`, with the error messages of the original. */
@@ -70,7 +70,7 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
 }
 
 /**
- * Accepts `{"value":"x"}` as the original does, or a plain string as its documentation says (trap 17); `''` if absent.
+ * Accepts `{"value":"x"}` like fleet, or a plain string as fleet documents (docs/rules/fleet.md trap 17).
  */
 function textOf(value: unknown): string | undefined {
   if (value === undefined || typeof value === 'string') return value ?? ''

@@ -63,7 +63,7 @@ async function whyUndeliverable(
 }
 
 /**
- * An ID greater than that of every earlier command for the unit, including those from machines whose clocks are ahead.
+ * The ID for a new start, stop or restart command: the current time, or higher if an earlier ID is ahead of the clock.
  */
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)

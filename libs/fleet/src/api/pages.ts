@@ -1,6 +1,6 @@
 /**
- * Pagination of lists. Source: docs/rules/fleet.md §8 "Pages". Offsets wrap at 65,536 as in the original, unless the
- * list is so long that a client would then loop for ever (trap 51).
+ * Pagination of lists. Offsets wrap at 65,536 as in the original fleetd, unless the list is so long that a client
+ * would then loop for ever. Source: docs/rules/fleet.md §8 "Pages", trap 51.
  */
 
 import { decodePageToken, encodePageToken } from '@cluster/fleet-api/internal'

@@ -1,4 +1,4 @@
-/** Creating, replacing and retargeting a unit. Source: docs/rules/fleet.md §8 "PUT units/N". */
+/** Creates or replaces a unit, or sets its target state. Source: docs/rules/fleet.md §8 "PUT units/N". */
 
 import type { PutUnitResult } from '@cluster/fleet-api'
 import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
@@ -77,7 +77,7 @@ async function writeUnit(
   if (denial !== undefined) return err(denial)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
-  // No signal: these writes belong together, so they are finished even if the client hangs up.
+  // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
   if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
   const cycles = await cycleWarnings(context, call, content.text)

@@ -1,4 +1,4 @@
-/** `state` and `state/N`. Source: docs/rules/fleet.md §8. */
+/** The routes `state` and `state/NAME`: the systemd states of units. Source: docs/rules/fleet.md §8. */
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
@@ -34,6 +34,6 @@ export const listStates: RouteHandler<'listStates'> = ({ registry, readView, tok
 export const getUnitState: RouteHandler<'getState'> = async ({ readView }, { name, signal }) => {
   const view = await readView(1, signal)
   const state = allStates(view).find((each) => each.name === name)
-  // The original drops the connection here (trap 14).
+  // Without a state, the original fleetd drops the connection; we send 404 (docs/rules/fleet.md trap 14).
   return state ?? errorReply(404, 'unit state does not exist')
 }

@@ -76,7 +76,7 @@ export function readUnitRequest(name: string, body: string): Result<UnitRequest,
 }
 
 function readOption(item: unknown, index: number): Result<UnitOption, string> {
-  // The original panics here and drops the connection (trap 55).
+  // On a `null` option, the original fleetd panics and drops the connection (docs/rules/fleet.md trap 55).
   if (item === null) return err(`options[${index}] is null`)
   if (!isJsonObject(item))
     return err(goUnmarshalErrorMessage(item, 'struct field Unit.options of type schema.UnitOption'))

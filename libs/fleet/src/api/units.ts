@@ -27,7 +27,7 @@ function stateFor(query: URLSearchParams | undefined, view: ClusterView, unit: R
   return isStopped && query?.has('alt') !== true ? 'loaded' : unitCurrentState(view, unit)
 }
 
-/** Converts a registry unit to the API's. A global unit has no machine, and a current state only in lists (trap 13). */
+/** The API form of a unit. As in fleet, a global unit has no machine, and a `currentState` only in list replies. */
 export function toFleetUnit(view: ClusterView, unit: RegistryUnit, at: 'list' | 'single', query?: URLSearchParams) {
   const targetState = unit.targetState ?? unit.unknownTargetState
   const isGlobal = unit.requirements.global
@@ -50,7 +50,7 @@ export const listUnits: RouteHandler<'listUnits'> = (context, call) => {
   return pagedReply(context, call, ({ units }) => sortedValues(units), convert)
 }
 
-/** Reads the view of one unit. A name that is too long is not looked up, because the store may refuse its key. */
+/** Reads one unit's keys from the registry. An overlong name is not looked up, because the store may refuse its key. */
 export const lookUpUnit = async (registry: Registry, name: string, signal: AbortSignal) =>
   byteLength(name) <= 256 ? await registry.readUnit(name, signal) : undefined
 

@@ -51,7 +51,7 @@ async function* events(
   let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
     const view = feed.view()
-    // A revision ahead of ours comes from another store, so the client needs a snapshot.
+    // If the client's last revision is ahead of ours, it came from another store, so the client needs a snapshot.
     const isKnown = view !== undefined && seen !== undefined && seen <= view.revision
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
     if (view === undefined) yield ': the store is away\n\n'

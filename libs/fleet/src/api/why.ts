@@ -1,4 +1,4 @@
-/** `units/N/why`: an extension of fleet's API. */
+/** `units/N/why`, an extension of fleet's API: explains why a unit is scheduled where it is, or not at all. */
 import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import { explain, renderBrakeReason } from '@cluster/scheduler'
 import { readAtMostOne } from '@cluster/unit-file'

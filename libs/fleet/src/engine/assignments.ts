@@ -1,7 +1,7 @@
 /**
- * Writes an assignment for each machine with `agent_view = slice`: the units that it must read, and the revision of
- * each one's last change. Every engine tracks these revisions, so that a new leader does not make all machines read
- * everything again. Only the leader writes.
+ * A machine with `agent_view = slice` does not watch the whole registry. The leader writes it an assignment: the units
+ * that it must read, each with the revision of its last change. Followers track these revisions too, so that a new
+ * leader does not make all machines read everything again.
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
@@ -23,7 +23,7 @@ const writesAtOnce = 16
 /** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
 const checkEveryMs = 60_000
 
-/** Runs until the signal fires. It sends no request while no machine has `agent_view = slice`. */
+/** On the leader, keeps a list of units for each machine that watches only its own, until the signal fires. */
 export function runAssignmentWriter(context: ControllerContext, signal: AbortSignal): Promise<void> {
   const { observed, events, clock, random } = context
   const [{ machine }, registry] = [context.here, context.registry.engine]
@@ -94,8 +94,8 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
   for (const key of keys) {
     if (!keyWakesWatcher(key, 'assignments')) continue
     if (key.kind === 'unit-state') {
-      // Ignore state changes that no agent needs to read: a machine's own, and those of global units, which no start
-      // waits for.
+      // Skip state changes that no agent needs to reread: those that the unit's own machine has published, and those of
+      // global units, whose starts never wait for another machine.
       const unit = view.units.get(key.unit)
       const isOwn = unit?.machine === key.machine && view.states.get(key.unit)?.has(key.machine) === true
       if (!isOwn && unit?.requirements.global !== true) units.add(key.unit)

@@ -29,7 +29,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
         loggedMachines = ''
       }
     },
-    /** Updates `brake/held` and `brake/release`. Call it only on the leader. */
+    /** Stores whether rescheduling is paused (`brake/held`), and prunes `brake/release`. Call it only on the leader. */
     async publish(view: ClusterView, { state }: BrakeVerdict, unitsOn: PlacedUnitCounts['on'], signal: AbortSignal) {
       if (state.kind !== 'as-before') {
         const sinceMs = view.brake?.sinceMs ?? clock.nowMs()
@@ -39,7 +39,7 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
           if (written.ok) onWrite(written.value)
         }
       }
-      // An operator's release of the reschedule brake covers a lost machine until it returns or has no units.
+      // An operator's permission to move units off a lost machine ends when that machine returns or has no units left.
       const release = view.brakeRelease
       if (release === undefined) return
       const left = release.machines.filter((id) => !view.machines.has(id) && unitsOn.has(id))

@@ -25,25 +25,25 @@ export type BrakeVerdict = {
   readonly withheld: ReadonlySet<string>
   /** Lost machines that units may leave from now on. */
   readonly letGo: readonly string[]
-  /** The brake state to publish. `as-before`: keep the stored one, as the machines' loss is unconfirmed now. */
+  /** Whether rescheduling is paused. `as-before`: keep the stored state until the machines' loss is confirmed. */
   readonly state: { readonly kind: 'idle' | 'as-before' } | { readonly kind: 'held'; readonly reason: BrakeReason }
   /** Whether an operator has allowed units to move off a lost machine on which the brake kept them. */
   readonly wasReleased: boolean
 }
 
 /**
- * Number of loss times that are kept, the newest ones. More arise only from machines that never return and keep their
- * units.
+ * Limit on the lost machines whose time of loss is remembered; the oldest are dropped. It is reached only if many
+ * machines never return and keep their units.
  */
 const lossesMax = 10_000
 
 /**
- * While the brake is engaged, the dry-run plan only updates the reported number of moves, so it is cached this long.
+ * While rescheduling is paused, the dry-run plan only updates the reported number of moves, so it is cached this long.
  * Otherwise every returning machine would cost a plan.
  */
 const previewEveryMs = 10_000
 
-/** @param policy `off` disables the brake */
+/** Decides when rescheduling pauses because many machines were lost at once. @param policy `off`: never */
 export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
   const up = new Set<string>()
   const lostAtMs = new Map<string, number>()
@@ -51,11 +51,11 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
   let held = new Set<string>()
   /** When one of the lost machines whose units the brake keeps in place last rejoined. */
   let returnedAtMs: number | undefined
-  /** Lost machines whose units may move. The units that remain on them fit nowhere else so far. */
+  /** Lost machines that are cleared for rescheduling. Units still placed on them fit on no other machine yet. */
   let gone = new Set<string>()
   /**
-   * Machines that were lost together, with more units than may move and nowhere to move them. Every round treats them
-   * as just lost; otherwise the first machine to return would get all their units.
+   * Machines lost together, with more units than the policy lets move. Units that fit nowhere stay on them. Each round
+   * treats these machines as just lost; otherwise the first machine to return would get all their units.
    */
   let stranded = new Set<string>()
   let previewed: { readonly tasks: readonly EngineTask[]; readonly atMs: number } | undefined
@@ -63,7 +63,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
 
   return {
-    /** Records machines that have joined or vanished. Followers call it too, with every view. */
+    /** Records machines that have joined or vanished. Every engine calls this for each view, leader or not. */
     observe(view: ClusterView, machines: Iterable<string>, nowMs: number): void {
       for (const id of machines) {
         if (view.machines.has(id)) {
@@ -109,7 +109,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
       if (held.size === 0) returnedAtMs = undefined
       const isStanding =
         braked.some((id) => held.has(id)) && (returnedAtMs === undefined || nowMs - returnedAtMs < policy.windowMs)
-      // Loss times for the brake: a machine that it holds counts as lost now, a released one as long ago.
+      // A machine whose units are kept in place counts as lost just now; one that an operator released, as long ago.
       const adjusted = (id: string, atMs: number): number =>
         released.has(id) ? Number.NEGATIVE_INFINITY : held.has(id) ? nowMs : atMs
       const history = { lostAtMs: new Map(Array.from(lostAtMs, ([id, atMs]) => [id, adjusted(id, atMs)])), movedAtMs }
@@ -118,7 +118,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
       if (previewed === undefined || !isAsBefore || nowMs - previewed.atMs >= previewEveryMs) {
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
       }
-      // A machine that an operator has released counts toward neither brake limit: lost machines, moved units.
+      // Moves off a machine that an operator has released do not count toward the limit on moved units.
       const tasks = (previewed?.tasks ?? []).filter(
         ({ kind, machine }) => kind === 'schedule' || !released.has(machine),
       )
@@ -139,7 +139,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
       const go = letGo(undecided)
       return { withheld: new Set(), letGo: go, state: { kind: held.size > 0 ? 'as-before' : 'idle' }, wasReleased }
     },
-    /** Records that a unit was unscheduled from this machine. It counts only if the machine is lost. */
+    /** Counts a unit that was unscheduled from `machine` toward the limit on moves, if that machine is lost. */
     moved(view: ClusterView, machine: string, nowMs: number): void {
       if (!view.machines.has(machine) && !releasedIn(view).has(machine)) movedAtMs.push(nowMs)
     },

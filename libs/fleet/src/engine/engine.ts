@@ -101,15 +101,15 @@ export function createEngine(context: ControllerContext): Controller {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
         conflicted.add(what)
-        // A repeated conflict has a cause outside the view, such as a foreign directory. Skip this task and go on with
-        // the others.
+        // A conflict that repeats will not go away by replanning (for example, the key is an etcd v2 directory). Skip
+        // this task and go on with the others.
         if (conflictedBefore.has(what)) continue
         break
       }
       wrote(revision)
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
-      // Thousands of tasks take longer than the lease TTL.
+      // Renew the leader lease between tasks, because thousands of tasks take longer than its TTL.
       await election.renew(signal)
     }
     conflictedBefore = conflicted

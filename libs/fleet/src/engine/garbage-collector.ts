@@ -1,7 +1,7 @@
 /**
- * Finds garbage in the registry: texts that no unit refers to (fleet never removes them, docs/rules/fleet.md trap 2)
- * and keys of units that do not exist (trap 42). A unit that is being created looks the same at first, so a key is
- * collected only after a grace period without changes. Pure.
+ * Finds garbage in the registry: unit files that no unit refers to, and keys of units that do not exist. The original
+ * fleet leaves both behind (docs/rules/fleet.md traps 2, 42). A unit that is being created looks the same at first, so
+ * a key is collected only after a grace period without changes. Pure.
  */
 import type { Revision } from '@cluster/kv'
 import type { ClusterView, KeyRevision } from '../registry/cluster-view.ts'

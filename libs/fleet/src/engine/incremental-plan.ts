@@ -92,7 +92,7 @@ export function createIncrementalPlan(policy: Policy) {
     ].filter((change) => change !== undefined)
   }
 
-  /** `target` keys of units that no longer exist affect no other unit, so their removal is planned separately. */
+  /** Placements of units that no longer exist affect no other unit, so their removal is planned separately. */
   const orphanTasks = (now: ClusterView): readonly EngineTask[] => {
     const orphanTargets = placementsOfMissingUnits(now)
     return orphanTargets.length === 0 ? [] : planCluster({ machines: [], units: [], orphanTargets }, policy).tasks
@@ -182,7 +182,7 @@ function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boole
   return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
 }
 
-/** The hash covers all requirements except the implicit `MachineOf=` of a trigger, so that is compared too. */
+/** The hash covers all requirements except the implicit `MachineOf=` of a socket or timer, so that is compared too. */
 const isSameUnit = (one: Unit, other: Unit): boolean =>
   one.hash === other.hash &&
   one.requirements.machineOf.join(' ') === other.requirements.machineOf.join(' ') &&

@@ -22,7 +22,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const ttlSeconds = Math.max(1, Math.ceil((5 * renewEveryMs) / 1000))
   let held: { readonly revision: Revision; readonly renewedMs: number; readonly untilMs: number } | undefined
   /**
-   * After taking the lease from an older engine, wait until its lease would have ended: it may keep acting until then.
+   * After taking the lease from an engine of a lower version, do not act before this time: that engine may still act.
    */
   let actsFromMs = 0
 

@@ -104,7 +104,7 @@ const goneCodes = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer'] as const
 /**
  * Lets the engines of the new store place units again, once all machines are there. The old store may be gone by now.
  *
- * @param isComplete whether machines that are missing are lost, and their units may move
+ * @param isComplete `true`: finish even if machines are missing in the new store; their units may then move
  */
 export async function finishMigration(
   { from, to, keyspace }: Pick<StoreMigrationOptions, 'from' | 'to' | 'keyspace'>,

@@ -7,7 +7,7 @@ import { decodeUnitState, type MachineObject, type UnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** @param hasLegacyStates whether to write the `state/N` keys too */
+/** @param hasLegacyStates whether to also write the `state/UNIT` keys, which old fleet clients read */
 export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: boolean) {
   const keys = createKeyClient(kv, keyspace, 'agent')
   const withoutReport = ({ report: _, ...state }: UnitState): UnitState => state

@@ -10,7 +10,7 @@ import { type AccessRules, type Cordon, decodeAccessRules, type JobObject, type 
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** A unit's name, its text, and the hash of that text. */
+/** A unit's name, the text of its unit file, and the hash of that text. */
 export type UnitContent = JobObject & { readonly text: string }
 
 /** TTL of an operator's release of the reschedule brake. The engine deletes it earlier, once the units have moved. */
@@ -21,18 +21,18 @@ const orderTtlSeconds = 30
 
 export function createApiWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'api')
-  /** Stores the text under its hash, unless that key exists: the same hash means the same text. */
+  /** Stores the unit file under its hash, unless that key exists: the same hash means the same content. */
   const writeText = ({ hash, text }: UnitContent, signal?: AbortSignal) =>
     keys.unitText(hash).put(text, { onlyIf: { kind: 'absent' }, signal })
 
   /**
-   * Writes an existing text again after the object that refers to it. The garbage collector may just have deleted the
-   * text or be about to; the new revision restores it and makes the collector's conditional delete fail.
+   * Rewrites an existing unit file after the unit that refers to it. The garbage collector may just have deleted the
+   * file or be about to; the new revision restores it and makes the collector's conditional delete fail.
    */
   const keepText = ({ hash, text }: UnitContent, signal?: AbortSignal) => keys.unitText(hash).put(text, { signal })
 
   const setTargetState = async (unit: string, targetState: TargetState, signal?: AbortSignal): Promise<void> => {
-    // Clear `ended`, so that the unit runs again when it is next launched.
+    // Delete the record that the unit has run to completion, so that the unit runs again when it is next launched.
     if (targetState !== 'launched') await keys.ended(unit).delete({ signal })
     await keys.targetState(unit).put(targetState, { signal })
   }
@@ -40,11 +40,11 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
   return {
     /** Typed access to individual registry keys, for reads and writes that need no particular order. */
     keys,
-    /** Creates a unit. Its object is written last, because readers ignore the other keys until it exists. */
+    /** Creates a unit. Its `object` key is written last, because readers ignore its other keys until that exists. */
     async createUnit(content: UnitContent, targetState: TargetState, signal?: AbortSignal): Promise<void> {
       const [written] = await Promise.all([
         writeText(content, signal),
-        // Write the target state before the object, so that no reader sees the unit without one (trap 7).
+        // Unlike fleet (docs/rules/fleet.md trap 7), write the target state first, so no reader sees a unit without it.
         setTargetState(content.name, targetState, signal),
       ])
       await keys.jobObject(content.name).put(content, { signal })
@@ -68,16 +68,16 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       return key.put(order, { onlyIf: key.holds(before), ttlSeconds: orderTtlSeconds, signal })
     },
     /**
-     * Deletes all keys of the unit except its text, which other units may share. Does nothing if the unit does not exist.
+     * Deletes the unit's keys, if it exists. Its unit file stays, because other units may share it.
      */
     destroyUnit: (unit: string, signal?: AbortSignal) => kv.deletePrefix(keyspace.job(unit), signal),
-    /** Sets one dynamic metadata value. `''` hides the value from the machine's own configuration. */
+    /** Sets one metadata value of a machine. `''` removes it, even if the machine's own configuration sets it. */
     setMetadata: (machine: string, name: string, value: string, signal?: AbortSignal) =>
       keys.machineMetadata(machine, name).put(value, { signal }),
     /** Cordons a machine, whether it is registered or not; `undefined` uncordons it. */
     setCordon: (machine: string, cordon: Cordon | undefined, signal?: AbortSignal) =>
       keys.cordon(machine).set(cordon, { signal }),
-    /** Lets units leave these lost machines for ten minutes at most. */
+    /** Lets the engine move units off these lost machines although rescheduling is paused. Expires in ten minutes. */
     releaseBrake: (machines: readonly string[], signal?: AbortSignal) =>
       keys.brakeRelease().put({ machines }, { ttlSeconds: brakeReleaseTtlSeconds, signal }),
     /**

@@ -29,14 +29,14 @@ export type RegistryUnit = Unit & {
   readonly heartbeat?: string | undefined
   /** ID of the unit's previous machine, which has its older logs. */
   readonly cameFrom?: string | undefined
-  /** Present if the unit, with its current text, has exited by itself. */
+  /** Present if the unit, with its current unit file, has exited by itself. */
   readonly ended?: UnitCompletionRecord | undefined
 }
 
 /** A one-time start, stop or restart command. Without `machine` it is for all machines that have the unit. */
 export type RegistryUnitCommand = StoredUnitCommand & { readonly machine?: string | undefined }
 
-/** A unit whose object or text cannot be decoded. Engine and agent leave it alone until it can. */
+/** A unit whose `object` key or unit file cannot be decoded. Engine and agent leave it alone until it is repaired. */
 export type UnreadableUnit = { readonly name: string; readonly machine?: string | undefined; readonly problem: string }
 
 export type RegistryMachine = MachineObject & {
@@ -61,7 +61,7 @@ export type ClusterView = {
   readonly revision: Revision
   readonly units: ReadonlyMap<string, RegistryUnit>
   readonly unreadableUnits: ReadonlyMap<string, UnreadableUnit>
-  /** For each unit name without an object, the keys that remain under `job/`. */
+  /** Orphaned keys under `job/NAME/`, by the name of a unit that does not exist (it has no `object` key). */
   readonly leftovers: ReadonlyMap<string, Leftovers>
   readonly machines: ReadonlyMap<string, RegistryMachine>
   /** Metadata that was set through the API, also for unregistered machines. An empty value hides a configured one. */
@@ -79,7 +79,7 @@ export type ClusterView = {
   readonly lease?: RegistryEngineLease | undefined
   /** 0 if no engine has written its version yet. */
   readonly engineVersion: number
-  /** Hashes of stored texts that no unit refers to, with the revision that wrote them. */
+  /** Hashes of stored unit files that no unit refers to, with the revision that wrote them. */
   readonly unreferencedTexts: ReadonlyMap<string, Revision>
   /** The decoded values of simple registry keys: those that `keys.ts` declares with `isRecord`. */
   readonly records: DecodedValuesByKind

@@ -36,7 +36,7 @@ const notAHash = '"UnitHash" is not a list of 20 bytes'
 const isByte = (value: unknown): boolean => typeof value === 'number' && (value & 0xff) === value
 const requiredText = (message: string) => v.pipe(v.string(message), v.nonEmpty(message))
 
-/** A unit's name, and the hash of its text in 40 hex digits. */
+/** The value of fleet's `job/NAME/object` key: a unit's name, and the hash of its unit file in 40 hex digits. */
 export type JobObject = { readonly name: string; readonly hash: string }
 
 /** The value that a machine publishes under its machine key. */
@@ -127,7 +127,7 @@ export const decodeUnitText = (value: string): Decoded<string> =>
 export const encodeJobObject = ({ name, hash }: JobObject): string =>
   renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
 
-/** A table, because a full read of the registry converts the hash of every unit. */
+/** Lookup table from byte to hex digits, for speed: a full read of the registry converts the hash of every unit. */
 const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
 
 const jobObjectSchema = caseInsensitiveObjectSchema({
@@ -221,7 +221,7 @@ export type UnitCompletionRecord = {
    * The boot in which it ran. After a reboot it runs again, as with systemd alone. Empty if it ran on another machine.
    */
   readonly bootId: string
-  /** Hash of the text that ran, 40 hex digits. The record does not apply to another text. */
+  /** Hash of the unit file that ran, 40 hex digits. The record no longer applies once the unit file changes. */
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
   readonly reason?: UnitFailureReason | undefined
@@ -267,7 +267,7 @@ export const migrationEngineVersion = 999
 export const encodeLease = ({ machine, version }: EngineLease): string =>
   renderGoJson({ MachineID: machine, Version: version })
 
-/** A value that is no JSON object is the bare machine ID of an engine without a version. */
+/** Decodes the engine's leader lease. A value that is not a JSON object is a bare machine ID, from an old fleet. */
 export function decodeLease(value: string): EngineLease {
   const lease = parseStoredJson(leaseSchema, value)
   if (!lease.ok) return { machine: sanitizeLine(value), version: 0 }

@@ -46,8 +46,8 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     },
 
     /**
-     * Narrows an operator's release of the reschedule brake to these machines and renews its TTL, or deletes
-     * it if there are none. The write applies only if the stored value is still `before`.
+     * Restricts an operator's permission to move units off lost machines to these machines and renews its TTL, or
+     * deletes it if there are none. The write applies only if the stored value is still `before`.
      */
     narrowBrakeRelease(before: BrakeRelease, machines: readonly string[], signal?: AbortSignal) {
       const key = keys.brakeRelease()
@@ -63,7 +63,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       return new Map(byMachine.filter(([machine, { key }]) => key === keyspace.assignment(machine)))
     },
     /**
-     * Replaces a machine's list of units to read if its revision is still `before`. `undefined` means absent, for both.
+     * Compare-and-swap of the list of units that a machine must read. An `undefined` revision or value means no key.
      */
     swapAssignment: (machine: string, before: Revision | undefined, after: string | undefined, signal: AbortSignal) =>
       keys.assignment(machine).set(after, { onlyIf: atRevision(before), signal }),

@@ -1,7 +1,7 @@
 /**
- * Follows only the part of the registry that one machine needs. The leader's assignment merely says which units to
- * read: all values come from the registry, and the machine's loaded units are always read. So a late or wrong
- * assignment stops no unit.
+ * Watches only the part of the registry that one machine needs. The leader writes the machine a list of units to read
+ * (its assignment). All values come from the registry, and the machine's loaded units are always read, so a late or
+ * wrong assignment stops no unit.
  *
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
@@ -60,8 +60,8 @@ export async function* followMachineKeys(
         yield { ...view, resync: resync || view.resync }
         isAway = false
         resync = false
-        // The machine key is missing. Read again soon: the machine registers again, and the leader may never notice the
-        // gap.
+        // This machine's key has expired. Restart the watch to read it again: the machine will re-register, and the
+        // leader may miss the short absence and so trigger no new read.
         if (!view.entries.has(keyspace.machine(machine))) break
       }
       if (session.signal.aborted) slice.forget()
@@ -90,7 +90,7 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
     const stored = (key: Key): string | undefined => job.entries.find((entry) => entry.key === key)?.value
     const object = decodeJobObject(stored(keyspace.jobObject(name)) ?? '')
     const target = stored(keyspace.target(name))
-    // A global unit has no target, and a state on every machine.
+    // A global unit has no placement and a state on every machine, so read only this machine's state.
     const states =
       target === undefined
         ? [await kv.get(keyspace.unitState(name, machine), signal)]

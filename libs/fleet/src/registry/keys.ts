@@ -47,7 +47,7 @@ export type KeyDeclaration = {
 const plainText: Codec<string> = { encode: (text) => text, decode: ok }
 const unitState = { encode: codec.encodeUnitState, decode: codec.decodeUnitState }
 
-/** The keys of a revoked machine expire at the latest after this time. */
+/** Longest TTL that an agent may set on its keys, so that the keys of a revoked machine soon expire. */
 const ttlSecondsMax = 300
 /** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
 const claimSecondsMax = 3600
@@ -252,7 +252,7 @@ export const registryDirectories = {
   trust: { path: '-trust', agentMayRead: true },
 } as const satisfies Readonly<Record<string, { readonly path: string; readonly agentMayRead?: true }>>
 
-/** The table of keys as a type. */
+/** The declarations of all registry keys, as a type. */
 export type RegistryKeys = typeof registryKeys
 
 /** The decoded value of a kind of key. */
@@ -268,7 +268,7 @@ export type DecodedValuesByKind = {
     : never]: ReadonlyMap<string, DecodedKeyValue<Name>>
 }
 
-/** The entries of the table, without their literal types. */
+/** The entries of `registryKeys` as a list, without their literal types. */
 export const keyDeclarations: readonly (readonly [name: string, KeyDeclaration])[] = Object.entries(registryKeys)
 
 const watchersByKind = new Map(keyDeclarations.map(([, { kind, wakes }]) => [kind, wakes]))
@@ -295,7 +295,7 @@ function isPlacedHere(_request: unknown, facts: AgentAuthContext, unit: string):
   return storedValue(facts, 'target', unit) === facts.machine
 }
 
-/** A global unit has no target, and may run on every machine. */
+/** Whether the unit exists and is not placed on another machine. A global unit has no placement, so it qualifies. */
 function mayRunHere(facts: AgentAuthContext, unit: string): boolean {
   const target = storedValue(facts, 'target', unit) ?? facts.machine
   return target === facts.machine && storedValue(facts, 'jobObject', unit) !== undefined

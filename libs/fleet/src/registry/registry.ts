@@ -56,7 +56,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     },
     /**
      * Reads a view of one unit's states and their machines. Returns `undefined` if the caller must use `readView`: for a
-     * unit on many machines, while the brake holds, and for an unusual name.
+     * unit on many machines, for an unusual name, and while rescheduling is paused (the reply then needs a warning).
      */
     async readStates(name: string, signal?: AbortSignal): Promise<ClusterView | undefined> {
       if (!/^[a-z\d][\w:.@-]{0,255}$/i.test(name)) return undefined

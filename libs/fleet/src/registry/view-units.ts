@@ -14,7 +14,7 @@ import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { type DecodeError, sanitizeLine } from './stored-value.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
 
-/** The kinds of keys in a unit's directory that are garbage if the unit has no object. */
+/** The kinds of keys under `job/NAME/` that are garbage if the unit's `object` key does not exist. */
 const leftoverKinds = ['heartbeat', 'target', 'target-state', 'ended', 'came-from'] as const
 type JobKind = 'job-object' | (typeof leftoverKinds)[number]
 type Job = Map<JobKind, KvEntry>
@@ -25,15 +25,15 @@ type ParsedText = { readonly text: string; readonly options: readonly UnitOption
 
 export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const jobs = new Map<string, Job>()
-  /** Parsed texts by hash. The value is `undefined` if the text exists but cannot be parsed. */
+  /** Parsed unit files by hash. The value is `undefined` if the file exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
-  /** The hash of the text that each unit refers to, and the units that refer to each hash. */
+  /** The hash of the unit file that each unit refers to, and the units that refer to each hash. */
   const hashOfUnit = new Map<string, string>()
   const users = new SetMultimap<string, string>()
   const leftoverUnits = new Set<string>()
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
-  /** Each unit's explicit requirements, cached until its text changes. */
+  /** Each unit's explicit scheduling requirements, cached until its unit file changes. */
   const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements'>>()
   const affinity = createTriggerAffinity()
   const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
@@ -163,7 +163,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
           return [unit, { machine: job?.get('target')?.value, keys }]
         }),
       ),
-    /** Hashes of texts that no unit refers to. */
+    /** Hashes of stored unit files that no unit refers to. */
     unusedTexts: (): ReadonlySet<string> => unusedTexts,
   }
 }

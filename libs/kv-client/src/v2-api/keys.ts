@@ -26,7 +26,7 @@ export type V2GetOptions = V2AbortOptions & {
   readonly isQuorum?: boolean
 }
 
-/** `prevIndex` up to 2^64−1; 0 is no condition, and so is an empty `prevValue`. */
+/** Compare-and-swap conditions. `prevIndex` may be up to 2^64−1. Index 0 or an empty value means "no condition". */
 export type V2Conditions = { readonly prevValue?: string; readonly prevIndex?: bigint | number }
 
 export type V2SetOptions = V2AbortOptions &
@@ -58,7 +58,7 @@ export type V2Keys = {
     options?: V2AbortOptions & { readonly ttlSeconds?: bigint | number },
   ) => Promise<V2Event>
   readonly delete: (key: string, options?: V2DeleteOptions) => Promise<V2Event>
-  /** Yields events without end, one long poll for each. A poll that is cut off before its event is repeated. */
+  /** Yields events until aborted, with one long poll per event. A poll that ends without an event is repeated. */
   readonly watch: (key: string, options?: V2WatchOptions) => AsyncIterable<V2Event>
 }
 
@@ -118,7 +118,7 @@ async function* watch(requester: Requester, key: string, options: V2WatchOptions
   }
 }
 
-/** The maximum number of consecutive polls without an event. A server restart causes one. */
+/** A watch fails after this many consecutive long polls that end without an event, as one does at a server restart. */
 const cutsMax = 100
 
 function cutAnswer(error: unknown): 'cut' {

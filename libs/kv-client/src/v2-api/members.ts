@@ -31,7 +31,7 @@ export type V2Members = {
   /** kvd adds the member as a learner and promotes it when it has caught up. etcd makes it a voter at once. */
   readonly add: (peerUrls: readonly string[], options?: V2AbortOptions) => Promise<V2Member>
   readonly update: (id: string, peerUrls: readonly string[], options?: V2AbortOptions) => Promise<void>
-  /** kvd refuses a removal that would cost the majority, unless `isForced` is set. */
+  /** kvd refuses a removal that would leave the cluster without a quorum, unless `isForced` is set. */
   readonly remove: (id: string, options?: V2AbortOptions & { readonly isForced?: boolean }) => Promise<void>
 }
 

@@ -58,7 +58,7 @@ export function createRequester(client: HttpClient, options: V2ApiOptions) {
 
   const send = async (call: V2RequestOptions): Promise<V2Response> => {
     const asked = endpoints
-    // As in etcdctl, the order is a fixed rotation, and a failure alone does not change it.
+    // As in etcdctl, endpoints are tried in list order, starting at the last one that answered.
     const order = [...asked.slice(first), ...asked.slice(0, first)]
     const rotation = {
       inOrder: () => order,

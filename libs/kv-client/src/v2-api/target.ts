@@ -21,12 +21,12 @@ export type TextOrBytes = string | Uint8Array
 /** Percent-encodes a URL path. */
 export const escapePath = (path: string): string => escapeBytes(path, inPath)
 
-/** One name or value of a query or form; a space is `+`. */
+/** Percent-encodes one name or value of a query or form. A space becomes `+`. */
 export const escapeQuery = (value: TextOrBytes): string => escapeBytes(value, inQuery)
 
 const hexDigits = Buffer.from('0123456789ABCDEF')
 
-/** A single pass over the bytes, because a value may be megabytes long. */
+/** Percent-encodes in a single pass over the bytes, because a value may be megabytes long. */
 function escapeBytes(value: TextOrBytes, alphabet: Alphabet): string {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value
   const escaped = Buffer.allocUnsafe(3 * bytes.length)
@@ -47,7 +47,7 @@ function escapeBytes(value: TextOrBytes, alphabet: Alphabet): string {
 
 export type FormFields = readonly (readonly [name: string, value: TextOrBytes])[]
 
-/** Fields of a query or form, sorted by name. */
+/** Encodes fields as a query string or form body, sorted by name. */
 export const encodeFields = (fields: FormFields): string =>
   [...fields]
     .sort(([left], [right]) => (left < right ? -1 : left > right ? 1 : 0))

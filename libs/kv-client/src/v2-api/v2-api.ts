@@ -28,14 +28,11 @@ export type V2Api = AsyncDisposable & {
   readonly keys: V2Keys
   readonly members: V2Members
   readonly auth: V2Auth
-  /**
-   * Resets a kvd cluster's replicated clock to its members' system clocks; returns the shift in ms. etcd has no such
-   * call.
-   */
+  /** kvd only: sets the cluster's shared TTL clock from its members' system clocks. Returns the change in ms. */
   readonly resetClock: (options?: V2AbortOptions) => Promise<number>
   /** Gets `/health` from one member. @throws HttpError if it does not answer */
   readonly health: (clientUrl: string, options?: V2AbortOptions) => Promise<V2Health>
-  /** The ID and the problems of the kvd at one client URL. etcd reports neither. @throws HttpError without an answer */
+  /** kvd only: gets one member's ID and self-reported problems from `/status`. @throws HttpError if it is down */
   readonly status: (
     clientUrl: string,
     options?: V2AbortOptions,

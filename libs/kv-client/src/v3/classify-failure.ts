@@ -67,7 +67,7 @@ export function classifyFailure(failure: GrpcError, endpoint: string): Classifie
       if (details === '') return classified('final', 'kv/aborted', 'the caller gave up the request')
       break
     case 'grpc/out-of-range':
-      // This also covers a future revision, which means that the store was restored or replaced.
+      // The revision is compacted, or in the future because the store was restored or replaced.
       return classified('final', 'kv/compacted', `${endpoint}: ${said}`, 'read again')
     case 'grpc/unauthenticated':
       return classified('log-in', 'kv/refused', `${endpoint} refused: ${said}`, 'check user and password')

@@ -138,6 +138,6 @@ export function createClusterClient(context: EtcdClientState) {
   }
 }
 
-/** With `hasleader`, a member without a leader fails the call instead of blocking. */
+/** The gRPC metadata of a call. With `hasleader`, an etcd member without a leader fails the call at once. */
 const metadataWith = (token: string | undefined): Metadata =>
   token === undefined ? { hasleader: 'true' } : { hasleader: 'true', token }

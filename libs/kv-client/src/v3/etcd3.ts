@@ -34,8 +34,8 @@ import { watchLoop } from './watch-loop.ts'
 /** The page size of a range. All pages are read at the same revision. */
 const pageSize = 5000
 /**
- * A put checks that no ancestor of its key holds a value. It checks only this many, because etcd allows 128
- * comparisons.
+ * As in v2, a put of `/a/b` fails if `/a` holds a value. Only this many ancestors are checked, because etcd allows at
+ * most 128 comparisons in a transaction.
  */
 const directoriesMax = 100
 

@@ -42,8 +42,8 @@ const operationsMax = 100
 const concurrentQueriesMax = 4
 
 /**
- * A TTL up to this length is encoded in the lease ID. Otherwise 1,000 machines that query each other's leases would
- * keep etcd busy for minutes.
+ * A TTL up to this many seconds is encoded in the lease ID, so that readers need no LeaseTimeToLive call. With 1,000
+ * machines that query each other's leases, those calls would keep etcd busy for minutes.
  */
 const shortTtlSecondsMax = 3600
 const mark = 0x5_c1e7n

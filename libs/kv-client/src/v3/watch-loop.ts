@@ -62,7 +62,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
       throw new KvError('kv/unavailable', `${endpoint} ended the watch`)
     } catch (failure) {
       if (signal.aborted) return
-      // Without an endpoint, the error is from the compaction check, which has already tried every member.
+      // No endpoint was chosen yet, so `checkHistory` threw this error, and it has already tried every member.
       if (endpoint === undefined) throw failure
       const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
       if (!(error instanceof KvError) || isFinal(error)) throw error
@@ -107,9 +107,9 @@ function cancelled(
 }
 
 /**
- * Converts etcd events. They carry no TTL and do not distinguish expiry from deletion, so both come from the lease.
- * Expiry is checked only for keys that `needsExpiry` selects: if 500 of 1,000 machines failed, the rest would otherwise
- * send 250,000 queries.
+ * Converts v3 events to `KvEvent`s. v3 events carry no TTL and do not distinguish expiry from deletion, so both are
+ * derived from the key's lease. Expiry is checked only for keys that `needsExpiry` selects: if 500 of 1,000 machines
+ * failed, the rest would otherwise send 250,000 LeaseTimeToLive calls.
  */
 async function readEvents(
   events: readonly Event[],

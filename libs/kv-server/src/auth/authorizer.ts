@@ -19,9 +19,7 @@ export type AuthorizerOptions = {
 
 export type AccessDenial = { readonly principal: Principal; readonly access: RequiredAccess; readonly rule: string }
 
-/**
- * Creates the authorizer for a replica's auth records. While auth is disabled, a check only compares the store's index.
- */
+/** Creates the authorizer for a replica's users and roles. While auth is disabled, it allows every request. */
 export function createAuthorizer({ replica, records, passwords, onRefusal = () => {} }: AuthorizerOptions): Authorizer {
   const { store } = replica
   const counted = countAuthReadsInStats(records, store)

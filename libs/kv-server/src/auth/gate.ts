@@ -46,15 +46,13 @@ export function toAccessCheckRequest(
   }
 }
 
-/**
- * A write whose comparison will fail replaces no value, so a client that lost a race gets a conflict, not a refusal.
- */
+/** The value that a write replaces. None if `prevIndex` is stale, so a lost race gives a conflict, not a denial. */
 function replacedAt(store: Store, path: StorePath, compare: Compare | undefined): ByteString | undefined {
   if (compare?.value !== undefined) return compare.value
   const value = store.valueOf(path)
   if (compare?.index === undefined) return value
-  // `prevIndex` is above the store's index: this member lags, or the client guesses the index of another client's
-  // write.
+  // A future `prevIndex` may still match when the write is applied (this member lags, or the client guesses the index
+  // of another client's write), so assume that the write replaces a value.
   if (compare.index > store.index) return value ?? ''
   if (value === undefined) return undefined
   const found = store.read(path, { isRecursive: false, isSorted: false })

@@ -1,6 +1,4 @@
-/**
- * The main thread's side of hashing: at most one worker thread, started on first use or before, with a limited queue.
- */
+/** Hashes passwords in one worker thread, so that bcrypt does not block the event loop. The queue is bounded. */
 import type { Worker } from 'node:worker_threads'
 import { KvServerError } from '../errors.ts'
 import type { PasswordHasher } from './passwords.ts'
@@ -9,7 +7,7 @@ import type { PasswordTask, PasswordTaskDone } from './passwords-worker.ts'
 export type ThreadHasherOptions = {
   /** Starts the worker: its entry must call `runPasswordsWorker(parentPort)`. */
   readonly spawn: () => Worker
-  /** How many passwords may wait at once; each takes some 60 ms. */
+  /** The maximum number of passwords queued for hashing; each takes about 60 ms. */
   readonly queueMax?: number
 }
 

@@ -1,4 +1,4 @@
-/** The worker's side of hashing: does its tasks in order, one at a time. */
+/** The worker thread that hashes and verifies passwords with bcrypt, one at a time and in order. */
 import type { MessagePort } from 'node:worker_threads'
 import { hashPassword, verifyPassword } from './bcrypt-hasher.ts'
 

@@ -78,13 +78,11 @@ type Check = {
   readonly finish: (finding: PasswordCheckResult) => void
 }
 
-/**
- * Caches correct passwords as keyed digests. All others go to the hasher, and identical pending checks share one call.
- */
+/** Creates a checker that caches correct passwords as digests. Identical concurrent checks share one bcrypt call. */
 export function createPasswordChecker(options: PasswordCheckerOptions): PasswordChecker {
   const { hasher, digestKey, usersMax = 4096, timers = processTimers, monotonicMs = () => performance.now() } = options
   const { onRefusal = () => {}, onFailure = () => {} } = options
-  // A secret prefix is as good as an HMAC here, because the digest is never shown, and it costs a third as much.
+  // Cached passwords are SHA-256 digests with this secret prefix. They are never exposed, so a slower HMAC is needless.
   const key = Buffer.from(digestKey).toString('hex')
   const known = new Map<ByteString, string>()
   const waiting = new Map<string, ((finding: PasswordCheckResult) => void)[]>()

@@ -212,11 +212,11 @@ const renderList = (list: KeyPatterns): ByteString => (list === null ? 'null' : 
 export const encodeUser = ({ name, passwordHash, roles }: User): ByteString =>
   `{"user":${renderText(name)},"password":${renderText(passwordHash)},"roles":${renderList(roles)}}`
 
-/** A user in the answer to a write: role names, and no password. */
+/** Renders a user for the response to a PUT: with role names, and without the password hash. */
 export const renderUser = ({ name, roles }: User): ByteString =>
   `{"user":${renderText(name)},"roles":${renderList(roles)}}`
 
-/** A user in the answer to a read: whole roles, omitted if there are none. */
+/** Renders a user for the response to a GET: with full role objects, or without `roles` if there are none. */
 export function renderUserWithRoles(name: ByteString, roles: readonly Role[]): ByteString {
   const shown = roles.length === 0 ? '' : `,"roles":[${roles.map(renderRole).join()}]`
   return `{"user":${renderText(name)}${shown}}`

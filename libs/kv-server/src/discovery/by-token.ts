@@ -1,6 +1,6 @@
 /**
- * Discovery by token: members register in a directory of another store, the registry. The first ones to register become
- * the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
+ * etcd's discovery protocol: members register in a directory of another etcd, the discovery service ("registry" below).
+ * The first ones to register become the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
  */
 import { getHeader, type HttpClient, readText } from '@cluster/http'
 import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
@@ -21,7 +21,7 @@ export type TokenDiscoveryOptions = {
 type Candidate = {
   readonly name: string
   readonly peerUrls: readonly string[]
-  /** The ID under which an earlier start registered, if that start never created a log. */
+  /** The member ID that this member registered in an earlier start, if it stopped before creating its Raft log. */
   readonly registeredAs: string | undefined
   /** Called before the member is written to the registry. */
   readonly onRegister: (id: string) => void
@@ -49,9 +49,9 @@ const watchMs = 30_000
 const plainRead = '?quorum=false&recursive=false&sorted=false'
 
 /**
- * Waits until the cluster has all its founders. A registry that does not answer is asked again for ever.
+ * Waits until all initial members have registered. Retries forever while the discovery service does not answer.
  *
- * @throws KvServerError `kv-server/discovery-failed`; the reason of the signal
+ * @throws KvServerError `kv-server/discovery-failed`, or the signal's abort reason
  */
 export async function discoverByToken(options: TokenDiscoveryOptions): Promise<TokenDiscoveryResult> {
   const { url, candidate, log } = options
@@ -85,9 +85,7 @@ const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Re
   value: peerUrls.map((url) => `${name}=${url}`).join(),
 })
 
-/**
- * Reads the first N registrations, where N is the cluster size. A lagging discovery service shows fewer, never others.
- */
+/** Reads the first N registrations, where N is the cluster size. A stale read returns a prefix of that list. */
 async function readPlaces(options: TokenDiscoveryOptions) {
   const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
   if (!/^[1-9]\d*$/.test(size))

@@ -6,9 +6,9 @@ import { writeFileAtomicSync } from '@cluster/fs'
 import { KvServerError } from '../errors.ts'
 
 type Notes = {
-  /** The same file name and format as in etcd. */
+  /** The peer URLs that a proxy has saved, with the same file name and format as in etcd. */
   readonly 'proxy/cluster': { readonly PeerURLs?: readonly string[] }
-  /** A dot file, because a log is created only in a directory that looks empty. */
+  /** Discovery state. The name starts with a dot, because the WAL is created only in a directory that looks empty. */
   readonly '.discovery': {
     readonly registeredAs?: string | undefined
     readonly founders?: readonly (readonly string[])[]

@@ -93,7 +93,7 @@ function memberAgain(options: MemberOrProxyOptions): MemberOrProxyRole {
     })
   }
   if (source.kind === 'token') log.warn('discovery token ignored since a cluster has already been initialized')
-  // After a crash the log may still be empty. Without the others' names, this member would found a cluster of its own.
+  // After a crash the log may still be empty. Without the initial member list, this member would start a new cluster.
   const founders = source.kind === 'list' ? source.members : readClusterFile(directory, '.discovery')?.founders
   return { kind: 'member', member: { peerUrls, founders, ...tokenOf(source) } }
 }

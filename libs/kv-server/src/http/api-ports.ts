@@ -18,12 +18,12 @@ export type RequiredAccess =
 export type AuthorizationResult = 'allowed' | 'refused' | 'unchecked'
 
 export interface Authorizer {
-  /** The auth flag as of the last applied entry. */
+  /** Whether authentication is enabled, as of the last applied log entry. */
   readonly isEnabled: boolean
   /**
-   * Calls back exactly once with whether the request's credentials allow the access: in the same turn when auth is
-   * disabled or the password is known to be right, later when it has to be hashed first. Reading the flag counts in the
-   * store's stats (§3.2), as in etcd.
+   * Calls back exactly once with whether the request's credentials allow the access: synchronously if auth is disabled
+   * or the password is cached as correct, later if it must be hashed first. As in etcd, reading the auth flag counts in
+   * `/v2/stats/store` (docs/rules/etcd-v2.md §3.2).
    */
   check(exchange: Exchange, access: RequiredAccess, decide: (permission: AuthorizationResult) => void): void
   /**

@@ -1,4 +1,4 @@
-/** `POST /clock/reset`, which etcd lacks: see `resetClock`. It needs the role root. */
+/** `POST /clock/reset` (not in etcd) corrects the cluster's TTL clock; see `resetClock`. It needs the role root. */
 import { byteStringOf, describeError, isClusterError } from '@cluster/prelude'
 import type { Replica } from '../replica/replica.ts'
 import { resetClock } from '../replica/reset-clock.ts'

@@ -1,6 +1,6 @@
 /**
- * The whole API of the client port as one function: chooses what serves a path, and does what all paths have in common:
- * decoding, redirects, OPTIONS, cross-origin headers (docs/rules/etcd-v2.md §1.1, §1.2, §3).
+ * The HTTP handler of the client port. It routes each request by path, and does the work that all routes share:
+ * percent-decoding, redirects, OPTIONS and CORS headers (docs/rules/etcd-v2.md §1.1, §1.2, §3).
  */
 import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'

@@ -1,6 +1,6 @@
 /**
- * `/health`: is there a leader, has the disk space, and does the log make progress? etcd waits up to 750 ms until its
- * Raft index grows. Here, an entry without effect goes through the log. That proves the same, and also tests the disk.
+ * `/health`: checks that there is a leader, that the disk has space, and that the Raft log makes progress. etcd waits
+ * up to 750 ms for its Raft index to grow; this server commits a no-op entry instead, which also tests the disk.
  */
 
 import type { Command } from '@cluster/kv-store/v2'

@@ -1,4 +1,4 @@
-/** The endpoints that describe this member from memory. They answer at once, even without a leader. */
+/** The informational endpoints, such as `/version`. They read only local memory, so they work without a leader. */
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import { byteStringOf } from '@cluster/prelude'

@@ -1,6 +1,6 @@
 /**
- * Answers that do not depend on the store: what Go's HTTP library and etcd's handlers say about paths and methods, and
- * the JSON errors of everything except keys (docs/rules/etcd-v2.md §1.1, §1.2, §3).
+ * HTTP responses that do not depend on the store: the 400, 404 and 405 responses of Go's net/http and etcd, and the
+ * JSON errors of all endpoints except `/v2/keys` (docs/rules/etcd-v2.md §1.1, §1.2, §3).
  */
 import { escapeGoJson } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
@@ -11,7 +11,7 @@ const plainText = 'Content-Type: text/plain; charset=utf-8\r\n'
 const plainError = `${plainText}X-Content-Type-Options: nosniff\r\n`
 const json = 'Content-Type: application/json\r\n'
 
-/** 400 of the HTTP layer: a bad percent escape, a control character in the target. */
+/** Responds with 400 to a malformed URL, such as one with an invalid percent escape or a control character. */
 export const respondBadRequest = (exchange: Exchange): void => exchange.respond(400, plainText, '400 Bad Request')
 
 /** 404 for a path that is not served. */

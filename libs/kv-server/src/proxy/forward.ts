@@ -23,7 +23,7 @@ export type ForwardOptions = {
   readonly meter: Meter
 }
 
-/** The limit for the bodies of all requests that wait for a member. */
+/** The limit on the total size of all forwarded requests that still wait for a member's response. */
 const waitingBytesMax = 64 * 1024 * 1024
 /** Requests up to this size are exempt from `waitingBytesMax`, and responses up to this size are not streamed. */
 const smallBytes = 16 * 1024

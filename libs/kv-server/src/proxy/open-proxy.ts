@@ -1,6 +1,6 @@
 /**
- * A proxy keeps no keys and has no vote. It gives the programs of its machine one address for the store, and follows the
- * members as they come and go. Rules: docs/rules/etcd-v2.md §5.3.
+ * etcd's proxy mode: stores no keys and is not a Raft member. It gives local programs one address for the store, and
+ * refreshes its list of members periodically. Rules: docs/rules/etcd-v2.md §5.3.
  */
 import { setMaxListeners } from 'node:events'
 import { cleanGoPath } from '@cluster/go-text'
@@ -50,7 +50,7 @@ export type ProxyOptions = ProxySettings &
     readonly peerTls?: ClientTls | undefined
   }
 
-/** A running proxy. Disposing of it is `close` without grace. */
+/** A running proxy. Disposing of it calls `close` with a grace period of 0. */
 export interface StoreProxy extends AsyncDisposable {
   /** In the order of `listen`. */
   readonly listeners: readonly HttpListener[]
@@ -163,7 +163,7 @@ function createProxyHandler(
     const exchange = withOrigin(asked)
     if (cleanGoPath(path) !== path) return respondMoved(exchange, cleanGoPath(path), target.slice(sent.length + 1))
     if (path === '/metrics' && renderMetrics !== undefined) return respondMetrics(exchange, renderMetrics)
-    // Node would send `delete` as DELETE, and take CONNECT for a tunnel.
+    // Forward only upper-case methods other than CONNECT: Node's client would upper-case others, or open a tunnel.
     const isAllowed = isReadOnly
       ? method === 'GET' && path !== newDiscoveryTokenPath
       : /^(?!CONNECT$)[A-Z]+$/.test(method)

@@ -19,7 +19,7 @@ export class NotCommittedError extends KvServerError {
 /**
  * Resolves with a command's outcome once it is applied on this member. The store may have advanced further by then.
  *
- * @throws NotCommitted
+ * @throws NotCommittedError
  */
 export function proposeAndWait(replica: Replica, command: Command): Promise<StoreCommandResult> {
   return new Promise((resolve, reject) => {

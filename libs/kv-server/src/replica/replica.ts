@@ -1,6 +1,6 @@
 /**
- * All that the API knows about the replicated store: a tree to read, a way to apply commands, and the position of the
- * log. Log, consensus and threads are behind it.
+ * The interface through which the API handlers use the replicated store: they read the tree, propose commands and get
+ * the applied index. It hides the WAL, Raft and the worker threads.
  */
 import type { Command, Store, StoreCommandResult } from '@cluster/kv-store/v2'
 import type { ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/parts'

@@ -61,8 +61,8 @@ export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): Ze
 })
 
 /**
- * Sums all strings of a command, because the path and the comparison value may be long too. A field that is not a
- * string counts as 0, and fails later during encoding.
+ * Estimates the memory that a pending command holds, including its path and comparison value. Returns 0 for a malformed
+ * command, which is rejected later during encoding.
  */
 function heldBytesOf(command: Command): number {
   try {
@@ -73,8 +73,8 @@ function heldBytesOf(command: Command): number {
 }
 
 /**
- * On a full disk, deletions, tiny commands and a member's own registration are still allowed. Otherwise the store could
- * not be started to delete anything.
+ * Whether a command is refused while the disk is full. Deletes, reads, expiry and writes to the member records (`/0/`)
+ * stay allowed, so that a member can still start and an operator can free space.
  */
 function takesRoom(command: Command): boolean {
   switch (command.kind) {

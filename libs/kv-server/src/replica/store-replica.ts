@@ -1,4 +1,4 @@
-/** The store on `@cluster/replica`, which brings log, consensus, snapshots and peers. */
+/** Runs the v2 store as the state machine of `@cluster/replica`, which provides WAL, Raft, snapshots and transport. */
 import { type Command, createStore, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
 import type { Latin1Codec } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/parts'
@@ -13,7 +13,7 @@ export type StoreReplicaOptions = Omit<
   'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain' | 'clockReset'
 > & {
   readonly storeOptions?: StoreOptions
-  /** For the texts in commands; default: plain JavaScript. */
+  /** Converts the keys and values in commands to bytes and back. Default: a pure JavaScript codec. */
   readonly codec?: Latin1Codec
 }
 

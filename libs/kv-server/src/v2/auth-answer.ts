@@ -4,7 +4,7 @@ import type { ByteString } from '@cluster/prelude'
 
 export type AuthApiResponse = { readonly status: number; readonly body: ByteString }
 
-/** A success: its JSON ends in a newline. */
+/** A successful response with a JSON body, to which a newline is appended. */
 export const authJsonResponse = (status: number, json: ByteString): AuthApiResponse => ({ status, body: `${json}\n` })
 
 /** A success without a body. */

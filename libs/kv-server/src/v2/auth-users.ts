@@ -23,7 +23,7 @@ import { type AuthHandlerDeps, type AuthRequest, type AuthResource, isMalformedQ
 export const userListResource: AuthResource = { GET: listUsers }
 export const userResource: AuthResource = { GET: showUser, PUT: putUser, DELETE: deleteUser }
 
-/** Roles that do not exist are left out. */
+/** Lists all users with their roles. A role that a user names but that does not exist is left out. */
 async function listUsers({ counted }: AuthHandlerDeps, { query }: AuthRequest): Promise<AuthApiResponse> {
   const names = counted.userNames()
   if (isMalformedQueryString(query)) return internalErrorResponse
@@ -37,7 +37,7 @@ async function listUsers({ counted }: AuthHandlerDeps, { query }: AuthRequest): 
   return authJsonResponse(200, `{"users":${users.length === 0 ? 'null' : `[${users.join()}]`}}`)
 }
 
-/** Fails at the first of the user's roles that does not exist. */
+/** Shows one user with its roles. Responds with 404 if one of those roles does not exist. */
 async function showUser({ counted }: AuthHandlerDeps, { name, query }: AuthRequest): Promise<AuthApiResponse> {
   const user = counted.userOf(name)
   if (user === undefined) return notFound(name)

@@ -1,6 +1,6 @@
 /**
- * `/v2/auth/…`: chooses what serves a path, checks rights, and answers (docs/rules/etcd-v2.md §4.2, §4.3). Order of
- * checks: path, method, rights, the rest.
+ * Routes and authorizes the requests below `/v2/auth/` (docs/rules/etcd-v2.md §4.2, §4.3). Checks the path first, then
+ * the method, then permissions, and the body last.
  */
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'

@@ -42,7 +42,7 @@ export type FormBodyResult =
   | { readonly kind: 'ignored' }
   | { readonly kind: 'refused'; readonly cause: ByteString }
 
-/** The form in the body, undecoded, or why there is none. */
+/** Returns the URL-encoded form in the request body, still undecoded, or the reason why there is none. */
 export function readFormBody(exchange: Exchange): FormBodyResult {
   const contentType = exchange.header('content-type')
   if (contentType === undefined || contentType === '') return { kind: 'ignored' }

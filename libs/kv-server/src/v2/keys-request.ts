@@ -45,8 +45,8 @@ const booleanFields = ['recursive', 'sorted', 'wait', 'dir', 'quorum', 'stream']
 type StoreTime = { readonly nowMs: number; readonly offsetMs: number }
 
 /**
- * @param path the key as the store knows it
- * @param time the store's time, from which a TTL counts
+ * Validates the form fields of a `/v2/keys` request, and converts them to a read, a watch or a command to propose.
+ * @param time the cluster's current time, from which a TTL counts
  */
 export function parseKeysRequest(
   method: KeysMethod,
@@ -164,5 +164,5 @@ function indexOf(text: ByteString | undefined): number | bigint | undefined {
   return value > Number.MAX_SAFE_INTEGER ? value : Number(value)
 }
 
-/** Clamps the start index of a watch. No event ever has an index above the limit. */
+/** Clamps a watch's `waitIndex` to the largest safe integer, which no event's index ever exceeds. */
 const watchable = (index: number | bigint): number => (typeof index === 'bigint' ? Number.MAX_SAFE_INTEGER : index)

@@ -1,6 +1,4 @@
-/**
- * Head and body of the store's answers (docs/rules/etcd-v2.md §1.9). Header lines that never change are made only once.
- */
+/** Builds the headers and bodies of `/v2/keys` responses (docs/rules/etcd-v2.md §1.9). */
 import type { Exchange } from '@cluster/http'
 import type { StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { Replica } from '../replica/replica.ts'
@@ -12,7 +10,7 @@ import type { ChunkedResponder } from './sliced-answer.ts'
 
 /** Writes the HTTP responses for `/v2/keys`. Each includes the cluster ID header. */
 export type KeysResponder = {
-  /** Header lines of a success: store index, then index and term of the log. */
+  /** Renders the header lines of a successful response, with `X-Etcd-Index`, `X-Raft-Index` and `X-Raft-Term`. */
   readonly headOf: (index: number, raftIndex: number, raftTerm: number) => string
   /**
    * Sends the result of a command or read. Call it before any later command is applied.
@@ -24,7 +22,7 @@ export type KeysResponder = {
   readonly errorHeadStart: string
 }
 
-/** The outcome of a command, and the position of the log. */
+/** The result of a command, with the Raft index and term at which it was applied. */
 export type AppliedCommandResult = {
   readonly outcome: StoreCommandResult
   readonly index: number

@@ -1,6 +1,6 @@
 /**
- * `/v2/keys`: from the request to the store and back. Speed matters here: everything that a plain GET or PUT costs is
- * in this file, so common requests take short cuts.
+ * The handler of `/v2/keys`: parses and authorizes a request, runs it on the store, and responds. This is the server's
+ * hot path, so plain GET and PUT requests have fast paths.
  */
 
 import { parseAuthorization } from '@cluster/auth'

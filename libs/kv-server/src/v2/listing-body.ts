@@ -14,7 +14,7 @@ export interface ChunkedResponseBody {
   readonly close: () => void
 }
 
-/** A directory whose nodes are being written. */
+/** A directory whose children are still being rendered. `end` holds the JSON fields that follow them. */
 type Frame = { readonly key: ByteString; readonly end: ByteString; hasNodes: boolean }
 
 /** Starts rendering the JSON response to a read of the directory or large value at `path`. */

@@ -24,7 +24,7 @@ export const renderValueResponse = (node: StoreNode, path: StorePath, nowMs: num
   `{"action":"get","node":${renderNode(node, renderKey(path), nowMs, offsetMs)}}\n`
 
 function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString): ByteString {
-  // etcd omits `"dir":true` from the node of an expired directory: ttl-expire-dir.json.
+  // etcd omits `"dir":true` for an expired directory: tools/vectors/sets/etcd-v2/ttl-expire-dir.json.
   const kind = previous?.value === undefined && action !== 'expire' ? ',"dir":true' : ''
   return `{"key":"${key}"${kind}${renderIndexes(index, previous?.createdIndex ?? 0)}}`
 }

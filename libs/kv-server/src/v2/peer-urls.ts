@@ -14,7 +14,7 @@ export function decodePeerUrls(body: ByteString): Result<readonly ByteString[], 
   const peerURLs = stringSliceFieldReader((texts) => {
     urls = texts ?? []
   })
-  // The type is shown as Go's reflection prints it.
+  // The last argument is the Go type name that etcd's JSON error messages quote.
   const misfit = readGoFields(parsed.value, { peerURLs }, 'struct { PeerURLs []string "json:\\"peerURLs\\"" }')
   return misfit === undefined ? parseMemberUrls(urls) : err(renderUnmarshalTypeError(misfit))
 }

@@ -46,7 +46,7 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
   )
 }
 
-/** These numbers describe heartbeats, whereas etcd measures appends: docs/compatibility/etcd-v2.md. */
+/** Renders a follower's latency and counts. They measure heartbeats, not appends: docs/compatibility/etcd-v2.md. */
 function renderFollower(figures: FollowerMetrics): string {
   return JSON.stringify({
     latency: {

@@ -1,10 +1,10 @@
 /**
- * Watches as answers: long polls and streams (docs/rules/etcd-v2.md §2.4, §2.5). The store fills the queue of a watcher
- * while it applies entries. Here, the queues are emptied into the answers, for a limited number of watchers per turn,
- * so that ten thousand watchers of one key do not block the event loop.
+ * Serves watch requests as long polls and streams (docs/rules/etcd-v2.md §2.4, §2.5). The store fills each watcher's
+ * queue while it applies entries. This file writes the queues to the responses, for a limited number of watchers per
+ * event loop turn, so that ten thousand watchers of one key do not block the event loop.
  *
- * While a client does not read, nothing is taken from its queue. After 100 events the queue overflows, and the answer
- * ends. Watchers share their events, so a slow client costs only its socket buffer and two hundred pointers.
+ * While a client does not read, its queue is not drained. After 100 events the queue overflows, and the response ends.
+ * Watchers share their events, so a slow client costs only its socket buffer and two hundred pointers.
  */
 import type { Exchange, ResponseStream } from '@cluster/http'
 import type { StoreEvent, Watcher } from '@cluster/kv-store/v2'
@@ -25,9 +25,7 @@ export type WatchResponderOptions = {
 }
 
 export interface WatchResponder {
-  /**
-   * Answers with the events at `path`. The answer ends if an event arrives after the client has lost read permission.
-   */
+  /** Starts a watch of `path`. The response ends if an event arrives after the client has lost read permission. */
   begin(exchange: Exchange, path: string, request: WatchRequest, mayRead: () => boolean): void
   /**
    * Drains watcher queues that would otherwise overflow only because one turn of the event loop applies many commands.
@@ -36,9 +34,9 @@ export interface WatchResponder {
   relieve(): void
 }
 
-/** How many watchers are written to in one turn. */
+/** The maximum number of watch responses that are written to in one event loop turn. */
 const watchersPerTurn = 500
-/** The byte limit for one turn, because the kernel may copy megabytes for each socket. */
+/** The maximum bytes sent to watchers in one event loop turn, because each socket write may copy megabytes. */
 const bytesPerTurn = 4 * 2 ** 20
 
 /** Watchers' event queues, which overflow at 100, are drained after this many events in one event loop turn. */
@@ -144,7 +142,7 @@ export function createWatchResponder({ replica, answers, bodies, timers }: Watch
     }
     reader.pending = nothingPending
     reader.written = 0
-    // As in etcd, a stream whose first event came from the history stays open but gets no more events: §2.5.
+    // End the response only if the watcher has missed events; otherwise it stays open (docs/rules/etcd-v2.md §2.5).
     if (reader.watcher.isOverrun) finish(reader)
   }
 

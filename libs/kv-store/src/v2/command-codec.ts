@@ -6,8 +6,8 @@ import { ByteReader, varintBytesMax, writeVarint } from './varint.ts'
 
 const formatVersion = 1
 /**
- * Older members must be able to read what we write, so raise this one release after `formatVersion`
- * (docs/formats/peer.md).
+ * The format version that is written. `formatVersion` is the newest one that can be read; raise that one first and this
+ * one a release later, so that older members can read new entries in a rolling upgrade (docs/formats/peer.md).
  */
 const writtenFormatVersion = 1
 

@@ -12,7 +12,7 @@ export type StorePath = ByteString
 
 /**
  * When a node expires: Unix time in (fractional) milliseconds, by the clock of the member that received the request.
- * `undefined` means never. `deadlineOf` applies the overflow rules of §1.7 when a request is parsed.
+ * `undefined` means never. `ttlToDeadlineMs` computes it from a request's TTL (docs/rules/etcd-v2.md §1.7).
  */
 export type DeadlineMs = number | undefined
 
@@ -71,9 +71,7 @@ export type Command =
   | { readonly kind: 'compare-and-delete'; readonly path: StorePath; readonly compare: Compare }
   /** `quorum=true`: a linearizable read. It does not advance the store index. */
   | { readonly kind: 'get'; readonly path: StorePath; readonly isRecursive: boolean; readonly isSorted: boolean }
-  /**
-   * Expires the nodes with a deadline up to `timeMs`, earliest first, at most 1,000. Each expiry advances the index.
-   */
+  /** Expires up to 1,000 nodes that are due at `timeMs`, earliest first. Each expiry advances the store index. */
   | { readonly kind: 'sync'; readonly timeMs: number }
 
 /** An etcd v2 error in response to a command or read, such as "key not found". */
@@ -86,5 +84,5 @@ export type StoreErrorResult = {
   readonly index: number
 }
 
-/** The etcd v2 error codes that the store produces (§1.10). */
+/** The etcd v2 error codes that the store produces (docs/rules/etcd-v2.md §1.10). */
 export type StoreErrorCode = 100 | 101 | 102 | 104 | 105 | 107 | 108 | 401

@@ -143,9 +143,7 @@ function* walk(
   return slice
 }
 
-/**
- * Returns the children in byte order of their names. Yields empty batches meanwhile, so the event loop is not blocked.
- */
+/** Returns the children in byte order of their names. Yields empty batches so that the event loop can run. */
 function* sortedChildren(
   tree: Tree,
   directory: NodeSlot,

@@ -16,7 +16,7 @@ export const slotFieldOffset = {
   previous: 2,
   /** The next node in the same hash bucket. For unused nodes, the next in the garbage queue or the free list. */
   hashNext: 3,
-  /** Hash of (parent, name). A removed node stores its MVCC removal version here; an old node version, its deadline. */
+  /** Hash of (parent, name). Reused for the epoch of removal in a removed node, and the deadline in an old version. */
   hash: 4,
   nameRef: 5,
   /** The name's length in the low 24 bits, and `slotFlag` in the high 8. */

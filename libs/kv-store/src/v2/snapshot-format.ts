@@ -3,8 +3,8 @@ import type { StoreAction } from './event.ts'
 
 export const formatVersion = 2
 /**
- * Older members must be able to read what we write, so raise this one release after `formatVersion`
- * (docs/formats/peer.md).
+ * The format version that is written. `formatVersion` is the newest one that can be read; raise that one first and this
+ * one a release later, so that older members can read new snapshots in a rolling upgrade (docs/formats/peer.md).
  */
 export const writtenFormatVersion = 2
 /** Each part starts with the format version (1 byte) and its sequence number (4 bytes). */

@@ -1,6 +1,6 @@
 /**
- * The public interface of the store, created by `createStore` or `createSnapshotRestorer`. All calls are synchronous. Work that
- * could take more than a few milliseconds is returned in slices, and the caller yields to the event loop between them.
+ * The public interface of the store. All calls are synchronous. Work that could take more than a few milliseconds is
+ * returned in chunks, and the caller yields to the event loop between them.
  */
 import type { ByteString } from '@cluster/prelude'
 import type { Command, DeadlineMs, StoreErrorResult, StorePath } from './command.ts'
@@ -88,7 +88,7 @@ export interface Store {
   readonly nodeCount: number
   apply(command: Command, at: CommandIndexAndTime): StoreCommandResult
   read(path: StorePath, options: ReadOptions): ReadResult
-  /** For the server's own use (auth, membership): the value of a file, undefined when there is none. Not counted in the stats. */
+  /** The value of a key, or undefined; for the server's own records (auth, members). Not counted in the stats. */
   valueOf(path: StorePath): ByteString | undefined
   /** When the node expires; undefined if it has no TTL or does not exist. Not counted in the stats. */
   deadlineOf(path: StorePath): DeadlineMs
@@ -113,8 +113,8 @@ export interface Store {
    */
   snapshot(): SnapshotChunkIterator
   /**
-   * Like `snapshot`, for consistency hashing: stores with the same `snapshotVersion` and commands produce the same
-   * bytes.
+   * Like `snapshot`, but without counters and history, for comparing the state of members by hash. Stores with the same
+   * `snapshotVersion` that applied the same commands produce the same bytes.
    */
   content(): SnapshotChunkIterator
   /**

@@ -41,8 +41,8 @@ export type StoreOptions = {
   /** How many nodes a directory listing visits before it yields (default 2,000, about three milliseconds). */
   readonly sliceNodesMax?: number
   /**
-   * How many deleted nodes each command frees (default 8; an expiry `sync` frees 512 times as many). This amortizes
-   * large deletes.
+   * How many deleted nodes are freed per applied command (default 8; an expiry `sync` frees 512 times as many). This
+   * spreads the cost of a large delete over later commands.
    */
   readonly reclaimSteps?: number
   /** The size of a snapshot part: 512 to 262,144 bytes (the default). */
@@ -101,7 +101,7 @@ export function createStoreState({
   return { tree, history, counters: createCounters(), sliceNodesMax, partBytesMax, reclaimSteps, index: 0 }
 }
 
-/** `/`, `/0` and `/1` are the first three nodes and can be neither changed nor removed. */
+/** Slots 1 to 3 hold the built-in directories `/`, `/0` and `/1`, which cannot be changed or removed. */
 const lastReadOnlySlot: NodeSlot = 3
 
 /** Expiry (`sync`) commands are rare, so each can afford to free more deleted nodes. */
@@ -222,7 +222,7 @@ export class TreeStore implements Store {
       return { kind: 'refused', code: 401, cause, index: this.index }
     }
     const watcher = new HubWatcher(this.#hub, path, { ...options, fromIndex }, this.index, wake)
-    // As in etcd, a streaming watch that is answered from the history gets no further events (watch-stream-index.json).
+    // As in etcd, a streaming watch answered from the history gets no further events (docs/rules/etcd-v2.md §2.5).
     if (scan.kind === 'found') watcher.push(scan.event)
     else this.#hub.add(watcher)
     return { kind: 'watching', watcher }
@@ -312,7 +312,7 @@ export class TreeStore implements Store {
     }
     this.#counters.createFail++
     if (slot === 0) {
-      // etcd counts this as both a failed create and a failed set (stats-store.json).
+      // etcd counts a create below a file as a failed set too: tools/vectors/sets/etcd-v2/stats-store.json.
       this.#counters.setsFail++
       return this.#refuseAtStop(path)
     }
@@ -345,7 +345,7 @@ export class TreeStore implements Store {
       this.#counters.updateFail++
       return this.#refuseAtStop(path)
     }
-    // As in etcd, an update of an existing node counts as a success even if it is refused (§3.2).
+    // As in etcd, the stats count even a refused update of an existing node as a success (docs/rules/etcd-v2.md §3.2).
     this.#counters.updateSuccess++
     if (slot <= lastReadOnlySlot) return this.#refuse(107, '/')
     const isDirectory = tree.isDirectory(slot)
@@ -391,8 +391,8 @@ export class TreeStore implements Store {
     const previous = readNodeFromSlot(tree, slot)
     const created = previous.createdIndex
     const index = ++this.#state.index
-    // As in etcd, a directory's stored modifiedIndex stays, although the response shows the new one
-    // (keys-update-dir.json).
+    // As in etcd, a directory keeps its stored modifiedIndex, although the response shows the new one
+    // (tools/vectors/sets/etcd-v2/keys-update-dir.json).
     if (!tree.isDirectory(slot)) {
       if (isRefresh) tree.touch(slot, created, index)
       else tree.write(slot, value, created, index)
@@ -469,7 +469,7 @@ export class TreeStore implements Store {
         }
       }
       // As in etcd, a streaming watch on the removed node gets the event twice: here and in `#publish`
-      // (watch-stream-twice.json).
+      // (tools/vectors/sets/etcd-v2/watch-stream-twice.json).
       this.#hub.notifyRemoved(event, path)
     }
     tree.remove(slot)

@@ -14,7 +14,7 @@ import { ChildNameHashTable, finalizeHash, hashCharacter } from './name-index.ts
 import { type NodeSlot, NodeSlotTable, nameLengthMask, slotFieldOffset, slotFlag } from './slot-table.ts'
 import { TtlQueue } from './ttl-queue.ts'
 
-/** The node at the top, above `/0`, `/1` and `/2`. */
+/** The slot of the tree's root, the parent of `/0` (members), `/1` (keys) and `/2` (auth). */
 export const rootNodeSlot: NodeSlot = 1
 
 /** The MVCC version number that selects the current tree instead of a point-in-time view. */

@@ -61,7 +61,7 @@ export class WatchHistory {
       const event = this.#at(i)
       if (event === undefined || event.isRefresh) continue
       if (event.path === path || (isRecursive && event.path.startsWith(below))) return { kind: 'found', event }
-      // As in etcd, this is a string prefix test, not a path prefix test (watch-dir-delete-history.json).
+      // As in etcd, deleting `/d` also matches a watch of `/dx` (recorded in watch-dir-delete-history.json).
       if (isDirectoryRemoval(event) && path.startsWith(event.path)) return { kind: 'found', event }
     }
     return { kind: 'nothing' }

@@ -1,4 +1,4 @@
-/** One change of the kernel's state, and its text for `ip -batch`, `bridge -batch` and for people. */
+/** Commands that change the kernel's network state, and their text for `ip -batch`, `bridge -batch` or a shell. */
 import type { Address, ForwardingEntry, Link, Neighbour, Route } from './network-state.ts'
 
 /** One `ip` or `bridge` command. All but `add-link` are idempotent; deleting a missing object succeeds. */

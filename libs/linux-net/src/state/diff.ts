@@ -73,7 +73,7 @@ type Changes = { readonly upsert: readonly NetworkCommand[]; readonly remove: re
 type LinkChanges = NetworkPlan & {
   /** Owned devices that exist and stay; their addresses and entries are compared. */
   readonly kept: ReadonlySet<string>
-  /** Devices that routes can lead over once the link commands have run. */
+  /** The devices that routes may use once the plan's link commands have run. */
   readonly usable: ReadonlySet<string>
   /** The usable devices that are owned; only they get addresses, neighbours and FDB entries. */
   readonly ours: ReadonlySet<string>
@@ -139,7 +139,7 @@ function setLink(target: Link, link: Link, { mark }: Ownership): readonly Networ
   return Object.keys(change).length === 0 ? [] : [{ kind: 'set-link', device: link.name, ...change }]
 }
 
-/** Whether a device can stay. The kernel cannot change these options, so a difference means recreating it. */
+/** Whether a device can be kept. Its kind and vxlan options cannot be changed, so a difference means recreating it. */
 function sameDevice(target: Link, link: Link): boolean {
   const [a, b] = [target.vxlan, link.vxlan]
   if (target.kind !== link.kind || a === undefined || b === undefined) return target.kind === link.kind && a === b
@@ -274,13 +274,13 @@ function sameRoute(target: Route, protocol: string, route: Route): boolean {
   )
 }
 
-/** Routes that a desired one of the same destination must not replace. */
+/** Whether a route must never be replaced: a blackhole-type route, or a connected route of a device we do not own. */
 const isUntouchable = (route: Route, ourDevices: ReadonlySet<string>): boolean =>
   route.type !== undefined || (isConnectedRoute(route) && !ourDevices.has(route.device ?? ''))
 
 type Connected = { readonly route: Route; readonly prefix: Prefix }
 
-/** Connected routes of other devices inside the networks. A peer's subnet inside one would cut that link off. */
+/** Other devices' connected routes inside the overlay networks. A peer route inside one would divert its traffic. */
 function connectedInside(routes: readonly Route[], networks: readonly Prefix[], ourDevices: ReadonlySet<string>) {
   return routes.flatMap((route): Connected[] => {
     if (!isConnectedRoute(route) || ourDevices.has(route.device ?? '')) return []

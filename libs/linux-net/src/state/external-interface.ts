@@ -9,11 +9,11 @@ import { cidrContains, isAddress, isInsideAnyPrefix, parsePrefixes } from './pre
 export type InterfaceOptions = {
   /** Names or addresses, tried in order. */
   readonly interfaces?: readonly string[]
-  /** Unanchored patterns, tried in order after all `interfaces`: each against every link's address, then against names. */
+  /** Unanchored regular expressions, tried after `interfaces`. Each is matched against addresses, then link names. */
   readonly patterns?: readonly string[]
   /** Tried last: the interface of the route to each of these addresses. */
   readonly canReach?: readonly string[]
-  /** For the overlay over IPv6: the link's IPv6 address is needed, too. */
+  /** The address families in which the interface must have an address. Default `ipv4`. */
   readonly family?: 'ipv4' | 'ipv6' | 'both'
 }
 

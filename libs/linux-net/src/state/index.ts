@@ -1,6 +1,6 @@
 /**
- * A machine's network as values: what is there, what should be there, and the smallest change between the two. No I/O:
- * everything here runs on any machine.
+ * A machine's network as data: the observed state, the desired state, and the minimal commands from one to the other.
+ * No I/O, so this entry point works on any operating system.
  * @packageDocumentation
  */
 export { commandText, type NetworkCommand } from './command.ts'

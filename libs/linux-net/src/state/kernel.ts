@@ -1,6 +1,6 @@
 /**
- * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes. `openIprouteAdapter`
- * is the real implementation and `createModelKernel` the fake.
+ * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes.
+ * `openIprouteAdapter` is the real implementation and `createModelKernel` the fake.
  */
 import type { NetworkCommand } from './command.ts'
 import type { FirewallBackend, ObservedFirewallRules, OverlayFirewallConfig } from './filter.ts'
@@ -11,11 +11,11 @@ import type { Ownership } from './ownership.ts'
 export type CommandFailureReason =
   /** The process may not change the network. */
   | 'no-permission'
-  /** The kernel lacks the device type: its module is not there. */
+  /** The kernel lacks the device type: its module is not loaded. */
   | 'unsupported'
-  /** The device of the command is not there. */
+  /** The device that the command names does not exist. */
   | 'no-device'
-  /** The next hop is not on a link. */
+  /** The route's gateway is not on a directly connected network. */
   | 'unreachable'
   /** The object already exists. */
   | 'exists'
@@ -43,7 +43,7 @@ export type PacketDrops = {
 
 /** The result of `ip route get`. */
 export type RouteLookup = {
-  /** Absent: the address is on the link itself, or is the machine's own. */
+  /** The next hop; absent if the address is on-link or belongs to this machine. */
   readonly gateway?: string | undefined
   readonly device: string
   readonly source?: string | undefined
@@ -91,7 +91,7 @@ export interface Kernel extends AsyncDisposable {
   known(): NetworkState | undefined
   /** Applies the commands in their order; one that fails does not stop the others. */
   apply(commands: readonly NetworkCommand[], signal?: AbortSignal): Promise<readonly CommandFailure[]>
-  /** Yields outside changes, coalesced, until the signal aborts. Missed events are reported as `unknown`. */
+  /** Yields changes made by other programs, coalesced, until the signal aborts. Missed events appear as `unknown`. */
   changes(signal: AbortSignal): AsyncIterable<KernelChange>
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>

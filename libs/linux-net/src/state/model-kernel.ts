@@ -20,9 +20,9 @@ export interface ModelKernel extends Kernel {
   state(): NetworkState
   /** The firewall settings currently applied, by overlay network CIDR. */
   filters(): ReadonlyMap<string, OverlayFirewallConfig>
-  /** Simulates an outside change, which `changes` reports. */
+  /** Simulates another program running these commands; `changes` reports them. */
   disturb(...commands: readonly NetworkCommand[]): void
-  /** Simulates an outside removal of a network's rules. */
+  /** Simulates another program deleting a network's firewall rules. */
   dropFilter(network: string): void
   /** Every command that was applied, as the line it would be in a batch. */
   readonly applied: readonly string[]

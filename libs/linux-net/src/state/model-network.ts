@@ -145,7 +145,7 @@ export class SimulatedNetworkStack {
     const { name, vxlan } = link
     if (this.#links.has(name)) return { reason: 'exists', text: 'RTNETLINK answers: File exists' }
     if (vxlan?.underlay !== undefined && !this.#links.has(vxlan.underlay)) return noDevice(vxlan.underlay)
-    // The kernel tells packets apart by VNI and port. It allows the same pair on two links, which the overlay never needs.
+    // Two vxlan devices cannot share a VNI and port. The kernel makes exceptions, which the overlay never needs.
     const isTaken = (other: Link) => other.vxlan?.vni === vxlan?.vni && other.vxlan?.port === vxlan?.port
     if (vxlan !== undefined && [...this.#links.values()].some(isTaken)) {
       return { reason: 'exists', text: 'Error: A VXLAN device with the specified VNI already exists.' }
@@ -154,7 +154,7 @@ export class SimulatedNetworkStack {
     return undefined
   }
 
-  /** The kernel deletes the vxlan devices over a link with it. */
+  /** Deletes a link and, as the kernel does, every vxlan device that uses it as its underlay. */
   #deleteLink(device: string): void {
     this.#links.delete(device)
     this.#forget(device)
@@ -215,7 +215,7 @@ const sameTarget = (a: Route, b: Route): boolean =>
   (b.device === undefined || a.device === b.device) &&
   (b.protocol === undefined || a.protocol === b.protocol)
 
-/** In a loop: with thousands of keys, `flat` takes several times as long. */
+/** Concatenates the map's arrays. It uses a loop, because `flat` is several times slower with thousands of keys. */
 function flattened<Value>(map: ReadonlyMap<string, readonly Value[]>): readonly Value[] {
   const all: Value[] = []
   for (const values of map.values()) for (const value of values) all.push(value)

@@ -22,7 +22,7 @@ export type VxlanOptions = {
 /** A network device. */
 export type Link = {
   readonly name: string
-  /** As `ip -d` names it: `vxlan`, `tun`, `bridge`, `veth` …; the empty text for hardware. */
+  /** The device type as `ip -d` prints it: `vxlan`, `tun`, `bridge`, `veth` …; empty for a physical device. */
   readonly kind: string
   readonly mtu: number
   readonly up: boolean
@@ -54,7 +54,7 @@ export type Route = {
   /** Source address for packets of this host. */
   readonly source?: string | undefined
   /**
-   * A number or a kernel name: `kernel`, `boot`, `static`, `156`. A desired route defaults to the ownership's protocol.
+   * The route's `proto`: `kernel`, `boot`, `156`. In a desired route it defaults to `Ownership.routeProtocol`.
    */
   readonly protocol?: string | undefined
   /** The route's metric. Absent means 0; for IPv6 it means 1024, because the kernel turns 0 into that. */

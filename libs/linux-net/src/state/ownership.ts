@@ -3,7 +3,7 @@
 import type { Link, NetworkState, Route } from './network-state.ts'
 import { cidrContains, isInsideAnyPrefix, type Prefix, parsePrefixes } from './prefix.ts'
 
-/** An owned device. A `vxlan` device is created and deleted here; a `tun` device is only configured. */
+/** An owned device. A plan may create and delete a `vxlan` device, but only configures a `tun` device. */
 export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun' }
 
 /**
@@ -21,7 +21,7 @@ export type Ownership = {
   readonly devices: readonly OwnedDevice[]
   /** The overlay's networks, including former ones whose leftovers must be removed: `10.5.0.0/16`. */
   readonly networks: readonly string[]
-  /** Number that marks our routes, as text; see {@link routeProtocol}. */
+  /** The `proto` number that marks the overlay's routes, as a string; see {@link routeProtocol}. */
   readonly routeProtocol: string
   /**
    * More route protocols to treat as owned, for plain gateway routes over `underlay` inside `networks`: `boot` for the
@@ -29,7 +29,7 @@ export type Ownership = {
    */
   readonly adoptedProtocols?: readonly string[]
   /**
-   * Text that marks our devices as their alias; absent: devices are not marked. Letters, digits and `-_.:/` only, such as
+   * The interface alias that marks our devices; without it they are not marked. Letters, digits and `-_.:/` only:
    * `cluster-overlay:10.5.0.0/16`.
    */
   readonly mark?: string
@@ -73,7 +73,7 @@ export const isConnectedRoute = ({ gateway, device, protocol, scope, type }: Rou
 /**
  * Whether a route is ours to replace or delete.
  *
- * @param ourDevices names of the devices that are ours, not of those that merely have our names
+ * @param ourDevices the names of the owned devices; another program's device with one of our names is not included
  */
 export function isOurRoute(
   route: Route,

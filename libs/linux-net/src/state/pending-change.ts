@@ -13,7 +13,7 @@ export class KernelChangeCoalescer {
     this.#wake()
   }
 
-  /** The changes as they come, until the signal fires. */
+  /** Yields each pending change notification, until the signal aborts. */
   async *until(signal: AbortSignal): AsyncGenerator<KernelChange, void, undefined> {
     const stop = (): void => this.#wake()
     signal.addEventListener('abort', stop)

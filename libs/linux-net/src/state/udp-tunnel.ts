@@ -5,11 +5,11 @@
 
 /** A peer: packets for `subnet` are sent to `publicIp`, and packets from `subnet` are accepted only from it. */
 export type UdpTunnelPeer = {
-  /** '10.5.34.0/24'. Subnets may overlap: the longest that contains an address is its peer. */
+  /** The peer's overlay subnet: '10.5.34.0/24'. If subnets overlap, the longest prefix match wins. */
   readonly subnet: string
   /** '10.78.0.2', where the peer's datagrams come from and ours go to. */
   readonly publicIp: string
-  /** Where the peer listens; absent: the port that we are bound to, as all machines of a network share it. */
+  /** The peer's UDP port. Default: the local port, because all machines of a network use the same one. */
   readonly port?: number
 }
 
@@ -29,7 +29,7 @@ export type UdpTunnelDropReason =
   | 'foreign-source'
   /** The kernel's queue stayed full for longer than the tunnel waits. */
   | 'queue-full'
-  /** The kernel refused it: no route, a filter, a packet larger than the path takes. */
+  /** The kernel rejected the packet, for example for lack of a route, by a firewall rule, or as larger than the MTU. */
   | 'refused'
 
 /** Counters since the tunnel was opened. They count overlay packets and their bytes, including headers. */
@@ -73,7 +73,7 @@ export type UdpTunnelOptions = {
   /** Whether datagrams must come from a peer and carry a source in its subnet; default true. */
   readonly isSenderChecked?: boolean
   /**
-   * Whether to use GSO and GRO, which pass bundles of up to 64 KiB through the device. Default true; false costs one
+   * Whether to use GSO and GRO, which move up to 64 KiB of packets at once. Default true; false costs one
    * system call for each packet.
    */
   readonly isBundling?: boolean

@@ -4,9 +4,8 @@
  */
 
 /**
- * The sum of a range as 32-bit words in network order, the last one filled up with zeroes; folded by `foldSum`.
- * A double holds the sums of more than a million words exactly, and adding doubles measured 4 GB/s, where adding the
- * halves as integers measured 2.6.
+ * Sums a byte range as big-endian 32-bit words, the last one zero-padded. `foldSum` reduces the result to 16 bits.
+ * The sum is a double, which is exact for a million words, and faster (4 GB/s) than adding 16-bit integers (2.6 GB/s).
  */
 export function sumWords(view: DataView, from: number, to: number): number {
   let sum = 0
@@ -22,7 +21,7 @@ export function sumWords(view: DataView, from: number, to: number): number {
   return sum
 }
 
-/** A sum of 32-bit words as a one's complement sum of 16 bits: 0xffff when the range holds its own checksum. */
+/** Folds a sum of words into a 16-bit one's complement sum. Data that includes a valid checksum gives 0xffff. */
 export function foldSum(sum: number): number {
   // In one's complement arithmetic 2^16 equals 1, so the high bits are added to the low bits.
   let folded = Math.floor(sum / 0x100000000) + (sum >>> 0)

@@ -44,9 +44,9 @@ import { icmpUnreachableBytesMax, writeIcmpUnreachable } from './unreachable.ts'
 export type DataPlaneOptions = {
   readonly device: number
   readonly socket: number
-  /** An eventfd that becomes readable when `Control` has changed. */
+  /** An eventfd that the main thread writes to wake the loop for a new peer table or a stop request. */
   readonly wake: number
-  /** The device's own address. */
+  /** The TUN device's IPv4 address, the source of ICMP "net unreachable" replies. */
   readonly address: number
   readonly isSenderChecked: boolean
   readonly isBundling: boolean
@@ -91,7 +91,7 @@ export class DataPlane {
   readonly #controlsAt: number
   readonly #datagramsAt: number
   #table: PeerTable
-  /** Keeps the buffer alive, because the kernel is given its address. */
+  /** The peers' `sockaddr_in` array. The field prevents its garbage collection, since `sendmmsg` gets a raw pointer. */
   #peerAddresses = new Uint8Array(0)
 
   constructor(system: Syscalls, counters: SharedTunnelCounters, table: PeerTable, options: DataPlaneOptions) {

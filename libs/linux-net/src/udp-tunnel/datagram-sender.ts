@@ -121,7 +121,7 @@ export class DatagramSender {
     if (size < this.#openSize) this.#openPeer = -1
   }
 
-  /** Sends all that was added. Waits for a full queue a few milliseconds at most, then drops. */
+  /** Sends the queued packets. If the socket buffer stays full for a few milliseconds, the rest are dropped. */
   flush(): void {
     const { view, base } = this.#arena
     const count = this.#messages

@@ -42,7 +42,7 @@ export class TunDeviceWriter {
     this.#pollAt = arena.takePollEntries([device], pollOut)
   }
 
-  /** Adds a whole packet, which must stay where it is until `flush`. */
+  /** Queues the packet at offset `at`. It is not copied, so its buffer must not be reused until `flush`. */
   add(at: number): void {
     const bundle = this.#bundle
     if (bundle.packets > 0) {

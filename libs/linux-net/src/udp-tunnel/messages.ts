@@ -1,4 +1,4 @@
-/** The messages between the main thread and the tunnel's worker thread. The main thread sends only whole peer tables. */
+/** The messages between the main thread and the tunnel's worker thread. The main thread sends only peer tables. */
 import type { ClusterErrorOptions } from '@cluster/prelude'
 import type { LinuxNetErrorCode } from '../errors.ts'
 

@@ -1,6 +1,6 @@
 /**
  * `struct virtio_net_hdr` (linux/virtio_net.h), which precedes each packet of a device opened with IFF_VNET_HDR. It
- * says which checksum is incomplete and where to split a GSO bundle. It is in host byte order; all supported hosts are
+ * says which checksum is incomplete and where to split a GSO packet. It is in host byte order; all supported hosts are
  * little-endian.
  */
 

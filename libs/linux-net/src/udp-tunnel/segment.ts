@@ -10,7 +10,7 @@ const tcpFin = 0x01
 const tcpPush = 0x08
 const tcpCongestionWindowReduced = 0x80
 
-/** The bytes of a packet's IPv4 and TCP or UDP header together; 0 where it has none or the packet ends before it. */
+/** The combined length of a packet's IPv4 and TCP or UDP headers; 0 for another protocol or a truncated packet. */
 export function ipAndTransportHeaderBytes(view: DataView, at: number): number {
   const ipBytes = readIpHeaderLength(view, at)
   const totalBytes = readIpTotalLength(view, at)

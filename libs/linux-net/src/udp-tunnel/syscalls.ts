@@ -8,7 +8,7 @@ import { LinuxNetError, type LinuxNetErrorCode } from '../errors.ts'
 
 export const { EAGAIN, EINTR, EINVAL, EIO, EMSGSIZE, EOPNOTSUPP } = constants.errno
 
-/** The bytes of a `struct mmsghdr`, and where its fields are. */
+/** The size of `struct mmsghdr`, and the offsets of its fields. */
 export const mmsghdrBytes = 64
 export const mmsghdrFieldOffsets = {
   name: 0,
@@ -21,9 +21,9 @@ export const mmsghdrFieldOffsets = {
   /** `msg_len`: the number of bytes sent or received. */
   moved: 56,
 } as const
-/** The bytes of a `struct iovec`: pointer, then length. */
+/** The size of `struct iovec`: pointer, then length. */
 export const iovecBytes = 16
-/** The bytes of a `struct sockaddr_in`: family, port, address. */
+/** The size of `struct sockaddr_in`: family, port, address. */
 export const sockaddrBytes = 16
 export const familyIpv4 = 2
 /** The padded size of a `struct cmsghdr` with one integer. */
@@ -35,7 +35,7 @@ export const msgTruncFlag = 0x20
 export const pollIn = 1
 export const pollOut = 4
 export const pollErrorMask = 0x38
-/** The bytes of a `struct pollfd`: descriptor, events asked for, events found. */
+/** The size of `struct pollfd`: `fd`, `events`, `revents`. */
 export const pollfdBytes = 8
 
 /** The system calls of the data plane. Pointers and lengths are numbers. A failed call returns -1 and sets `errno`. */
@@ -76,7 +76,7 @@ const setOffload = 0x400454d0
 const deviceFlags = 0x1 | 0x1000 | 0x4000
 /** TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO_ECN. */
 const offloadTcp = 0x1 | 0x2 | 0x8
-/** TUN_F_USO4, TUN_F_USO6: the kernel takes them together only. */
+/** TUN_F_USO4, TUN_F_USO6: the kernel enables UDP segmentation offload only if both are set. */
 const offloadUdp = 0x20 | 0x40
 const socketDatagram = 2
 const levelSocket = 1
@@ -86,7 +86,7 @@ const socketBufferBytes = 4 * 2 ** 20
 
 /**
  * Loads the C library's functions.
- * Errors: `linux-net/ffi-unavailable` where this host cannot.
+ * @throws LinuxNetError `linux-net/ffi-unavailable` on an unsupported CPU architecture, or if koffi does not load
  */
 export async function loadSyscalls(): Promise<TunnelSyscalls> {
   if (!architectures.includes(process.arch)) {

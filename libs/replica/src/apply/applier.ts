@@ -20,7 +20,7 @@ export type ApplierOptions<Command, Outcome> = Pick<ReplicaOptions<Command, Outc
   /** The random ID that marks this process's proposals in the log. */
   readonly origin: number
   readonly time: Pick<ClusterTime, 'notBefore'>
-  /** Called after each command, with the number and the time of its proposal. */
+  /** Called after each applied command, with its log index and its proposal's sequence number and time. */
   readonly onCommand: (index: number, number: number, timeMs: number) => void
 }
 
@@ -45,7 +45,7 @@ export class Applier<Command, Outcome> {
     return this.#term
   }
 
-  /** Continues after a snapshot that was restored. */
+  /** Sets the applied index and term to those of a snapshot that was just restored. */
   skipTo({ index, term }: LogPosition): void {
     this.#index = index
     this.#term = term

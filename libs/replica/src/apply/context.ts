@@ -21,7 +21,7 @@ type SharedOptions = Omit<ReplicaOptions<unknown, unknown>, 'codec' | 'membershi
 export type ApplyContext = SharedOptions & {
   readonly link: ConsensusThreadSender
   readonly time: ClusterTime
-  /** The clock correction that the last reset stored; 0 if there is none. */
+  /** The offset from cluster time to calendar time that an operator's last clock reset stored; 0 if there was none. */
   readonly clockOffsetMs: () => number
   readonly appliedIndex: () => number
   readonly voters: () => readonly MemberId[]

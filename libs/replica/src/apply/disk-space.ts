@@ -4,7 +4,7 @@ export type DiskSpaceCheckOptions = Pick<ApplyContext, 'isServing' | 'log' | 'di
   readonly hasRoom: () => boolean
 }
 
-/** Returns a function that tells whether the disk has space. Changes are logged only while the member serves. */
+/** Returns a function that tells whether the disk has space, and logs each change once the member serves clients. */
 export function createDiskSpaceCheck({ hasRoom, isServing, log, directory }: DiskSpaceCheckOptions): () => boolean {
   let isFull = false
   return () => {

@@ -7,7 +7,7 @@ import type { Timers } from '../timers.ts'
 export type ExpirySchedulerOptions = {
   readonly nextDeadlineMs: () => number | undefined
   readonly nowMs: () => number
-  /** Proposes the command for this time. Calls back when it was applied or has failed. */
+  /** Proposes the command that expires all state due at `timeMs`. Calls back when it was applied or has failed. */
   readonly propose: (timeMs: number, settled: () => void) => void
   readonly timers: Timers
 }

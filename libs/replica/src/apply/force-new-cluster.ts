@@ -45,7 +45,7 @@ export function shouldForceNewCluster(
 export type ForceNewClusterHooks = {
   readonly membership: { readonly view: MembershipView; readonly members: readonly string[] }
   readonly origin: number
-  /** Resolves when the entries that the consensus thread sends in response are applied. */
+  /** Sends a recovery step to the consensus thread, and resolves when the entries that it commits are applied. */
   readonly request: (message: ForceNewClusterRequest) => Promise<void>
 }
 

@@ -36,9 +36,9 @@ export function checkRecoveredMembership(
 ): void {
   if (removed.includes(self)) throw memberRemovedError()
   if (raftMembers.length > 0 && !raftMembers.includes(self)) throw foreignDataDirectoryError(self, raftMembers)
-  // A backup has an ID that is not in its member list. The application decides how to restore it.
+  // A restored backup has a new member ID that its member list lacks. The application handles that case.
   if (!members.some(({ id }) => id === self)) return
-  // Two processes with the same ID could vote twice in one term.
+  // Refuse a copy of another member's data directory: two processes with one ID could vote twice in a term.
   const atOurUrls = members.filter(({ peerUrls }) => peerUrls.some((url) => configured?.peerUrls.includes(url)))
   const intended = atOurUrls.find(({ name }) => name === configured?.name)
   if (intended === undefined || atOurUrls.some(({ id }) => id === self)) return

@@ -44,7 +44,7 @@ export class AppliedMembership {
   #lastAdditionIndex = 0
   #isRecovered = false
   #silent: readonly MemberId[] = []
-  /** The member list and cluster identity last sent to the Raft thread, serialized, so that only changes are sent. */
+  /** The member list and cluster identity last sent to the consensus thread, so that only changes are sent. */
   #published: string | undefined
 
   constructor(context: ApplyContext, store: MembershipStore) {
@@ -90,9 +90,7 @@ export class AppliedMembership {
     this.#store.found(decodeInitialMembers(data))
   }
 
-  /**
-   * Call it for each applied command. The cluster's unique ID (incarnation) is derived from the first one in the log.
-   */
+  /** Derives the cluster's unique ID (incarnation) from the log's first command. Call it for each applied command. */
   noteCommand(origin: number, timeMs: number): void {
     if (this.#incarnation !== null) return
     this.#incarnation = formatClusterIncarnation(origin, timeMs)
@@ -142,7 +140,7 @@ export class AppliedMembership {
     this.publish()
   }
 
-  /** Sends the member list to the Raft thread if it has changed. If its queue is full, the next call retries. */
+  /** Sends the member list to the consensus thread if it has changed. If the ring is full, the next call retries. */
   publish(): void {
     if (!this.#isRecovered) return
     const { view } = this
@@ -194,7 +192,7 @@ export class AppliedMembership {
     timers.after(retryMs, () => {
       const settle = this.#waiting.get(ticket)
       if (settle === undefined) return
-      // Another caller may have requested the same change, or it may have arrived in a snapshot.
+      // Stop retrying if the change is already in effect, through another caller's request or a snapshot.
       const isAdded = change.kind === 'add' && this.#lists(change)
       const isRemoved = change.kind === 'remove' && this.view.removed.includes(change.id)
       if (isAdded || isRemoved) settle(undefined)

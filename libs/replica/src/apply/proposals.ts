@@ -51,7 +51,7 @@ export class ProposalQueue<Command, Outcome> {
     return this.#waiters.count
   }
 
-  /** Queues a command. The caller must call `publish` in this event loop turn or the next. */
+  /** Queues a command. Call `publish` in this event loop turn or the next, so that the consensus thread sees it. */
   add(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void {
     const isSignal = caller !== undefined && 'aborted' in caller
     if (this.#waiters.isFull || (isSignal && caller.aborted)) {
@@ -98,7 +98,7 @@ export class ProposalQueue<Command, Outcome> {
     return waiter
   }
 
-  /** Fails the proposals up to this sequence number, which the Raft thread will no longer send or report on. */
+  /** Fails the proposals up to this sequence number, which the consensus thread has stopped tracking. */
   giveUp(number: number): void {
     this.#waiters.tell(this.#waiters.take(number), { kind: 'failed', failure: 'timeout-leader-lost' })
   }
@@ -148,8 +148,8 @@ export class ProposalQueue<Command, Outcome> {
   }
 
   /**
-   * Cancels the proposals of disconnected clients without failing them yet: a half-closed client may still get its
-   * answer.
+   * Stops sending the proposals of disconnected clients to the leader. They are not failed yet, because a client that
+   * only half-closed its socket can still receive the answer.
    */
   #withdrawGone(madeUntilMs: number): void {
     this.#waiters.forEachGone(madeUntilMs, (number) => this.#options.pipeline.withdrawn.add(number))
@@ -221,7 +221,7 @@ export class ProposalQueue<Command, Outcome> {
       // Cancel first, then notify: once a caller knows of the timeout, its proposal must not be sent to the leader.
       pipeline.withdrawBefore(this.#waiters.firstAfter(cutoffMs))
       this.#waiters.expire(cutoffMs)
-      // Spare very recent proposals: a client that half-closed its socket looks disconnected, but awaits its answer.
+      // Skip very recent proposals: a client that half-closed its socket looks disconnected, but awaits its answer.
       this.#withdrawGone(time.nowMs() - sweepMs)
       const { oldestTimeMs } = this.#waiters
       if (oldestTimeMs === undefined) return

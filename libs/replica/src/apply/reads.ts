@@ -54,7 +54,7 @@ export class LinearizableReadQueue {
     this.#options.link.send({ type: 'read-index' })
   }
 
-  /** The round has ended, and the state machine has reached its read index. */
+  /** Answers the reads of the current ReadIndex round. Call it once the state machine has applied the read index. */
   onReady(): void {
     const reads = this.#current ?? []
     this.#current = undefined

@@ -31,7 +31,7 @@ import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 /** After this long the loop yields to the application's other work. */
 const sliceMs = 4
 const housekeepingMs = 1000
-/** The longest round trip for a clock sync with a peer at start; half an election timeout applies if that is longer. */
+/** A clock sync at start is accepted if its round trip is within this or half an election timeout, if longer. */
 const clockRoundTripMsMax = 500
 
 /**
@@ -47,7 +47,7 @@ export function startReplica<Command, Outcome>(
 
 type Startup<Replica> = { readonly resolve: (replica: Replica) => void; readonly reject: (error: Error) => void }
 
-/** The latest role, the wall time at which it began, and on a leader the followers' metrics. */
+/** This member's Raft role, the wall time at which it took that role, and on a leader the followers' metrics. */
 type Leadership = { readonly role?: Role; readonly sinceMs: number; readonly followers: ReplicaStatus['followers'] }
 
 class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> {
@@ -65,7 +65,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #isWaitingForWork = false
   /** While a snapshot is restored, no record is read from the consensus thread. */
   #isRestoring = false
-  /** Set while a forced new cluster waits for the consensus thread to answer a request. */
+  /** Set while `--force-new-cluster` waits for the consensus thread to finish one of its recovery steps. */
   #onRecoveredAgain: (() => void) | undefined
   #cancelHousekeeping: (() => void) | undefined
   /** Lets `close` continue when what it waits for has happened: no pending proposals, or a closed log. */
@@ -376,7 +376,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     membership.finishRecovery()
   }
 
-  /** Raft does not start before `finishRecovery`. */
+  /** Carries out `--force-new-cluster`, then lets Raft start by calling `finishRecovery`. */
   async #forceNewCluster(): Promise<void> {
     const { link, membership } = this.#parts
     const request = (message: ForceNewClusterRequest): Promise<void> =>
@@ -398,7 +398,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (isNewLeader) this.#announce(this.#options.onLeaderChange, role.leader)
   }
 
-  /** A listener that throws is logged, and does not end the member. */
+  /** Calls an application's listener if the member is serving. An exception is logged and does not stop the member. */
   #announce<Value>(listener: ((value: Value) => void) | undefined, value: Value): void {
     try {
       if (this.#state === 'serving') listener?.(value)

@@ -15,7 +15,7 @@ import type { ExpectedMemberIdentity } from './identity.ts'
  * valid. Instead, the replicated state records how far it is from the true time.
  */
 export type ClockOffsetCorrection = {
-  /** The clock correction that the last reset stored, as of the last applied entry; 0 if there is none. */
+  /** The offset from cluster time to calendar time that an operator's last clock reset stored; 0 if there was none. */
   readonly offsetMs: () => number
   /** The hint that tells the operator how to reset a wrong cluster clock. */
   readonly hint: string
@@ -41,7 +41,7 @@ export type SnapshotFiles = {
 export type SnapshotLimits = {
   /** A snapshot is due after this many entries. Default 10,000. */
   readonly entryCount: number
-  /** A snapshot is due after this many bytes of log, even during the pause. Default 256 MiB. */
+  /** A snapshot is due after this many bytes of log, even if `restMs` has not passed. Default 256 MiB. */
   readonly logBytes: number
   /** The minimum pause between snapshots. Default 10 s, or 0 if `entryCount` is below its default. */
   readonly restMs: number
@@ -50,8 +50,8 @@ export type SnapshotLimits = {
 }
 
 /**
- * Fills in the default limits. A small `entryCount` disables the pause between snapshots, which would otherwise
- * override it.
+ * Fills in the default limits. If `entryCount` is below its default, the minimum pause between snapshots defaults to 0,
+ * because the pause would delay the frequent snapshots that were asked for.
  */
 export function applySnapshotLimitDefaults({
   entryCount = 10_000,
@@ -76,7 +76,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly timers: Timers
   readonly log: Logger
   readonly meter: Meter
-  /** The first word of each metric's name. */
+  /** The prefix of every metric name, such as `replica` in `replica_applied_index`. */
   readonly metricsPrefix: string
   /** Called once a second, so that the application can update its own gauges. */
   readonly measure?: () => void

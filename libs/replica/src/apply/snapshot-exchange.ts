@@ -12,7 +12,7 @@ import type { SnapshotFiles } from './replica-options.ts'
 
 export type SnapshotExchangeOptions = {
   readonly snapshots: SnapshotFiles
-  /** The newest snapshot on this disk that contains this entry; a new one if there is none. */
+  /** Returns the newest local snapshot if it includes the entry at `index`; otherwise writes a new one first. */
   readonly snapshotWith: (index: number) => Promise<LogPosition>
   readonly log: Logger
   readonly sendPart: (part: SnapshotPart) => void
@@ -73,7 +73,7 @@ export class SnapshotExchange {
     })
   }
 
-  /** Never rejects. */
+  /** Waits for the current work, deletes a partly received snapshot and closes open files. Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#working
@@ -82,7 +82,7 @@ export class SnapshotExchange {
       await parts.return?.().catch(this.#warn('a snapshot file cannot be closed'))
   }
 
-  /** Never rejects, because a file that is left behind must not prevent the shutdown or the next transfer. */
+  /** Deletes a partly received snapshot. Never rejects: a leftover file must not block shutdown or a new transfer. */
   async #discardIncoming(): Promise<void> {
     const incoming = this.#incoming
     this.#incoming = undefined
@@ -132,7 +132,7 @@ export class SnapshotExchange {
     if (outgoing.sent?.number !== number) {
       const { at, parts, next } = outgoing
       if (next.done === true) return
-      // Forget the snapshot transfer while a chunk is read, or a read error would later look like the end of the file.
+      // Unregister the transfer during the read, or after a read error a retry would take the file as complete.
       this.#outgoing.delete(member)
       outgoing.next = await parts.next()
       this.#outgoing.set(member, outgoing)

@@ -36,7 +36,7 @@ export class SnapshotManager {
     return head
   }
 
-  /** Starts periodic snapshots. `newest` has index 0 if there is no snapshot yet. */
+  /** Starts periodic snapshots, counting from the latest stored one, `newest` (index 0 if there is none). */
   resumeAfter(newest: LogPosition): void {
     this.#snapshotter = createSnapshotter(newest, this.#options)
   }
@@ -65,7 +65,7 @@ export class SnapshotManager {
     const { appliedIndex, hasEnded, timers } = this.#options
     const snapshotter = this.#snapshotter
     assert(snapshotter !== undefined, 'a leader has read its own snapshot')
-    // The consensus thread is ahead of the apply thread, especially just after an election.
+    // Wait until the entry is applied: the apply thread lags the consensus thread, especially after an election.
     while (appliedIndex() < index && !hasEnded()) await new Promise<void>((resolve) => timers.after(pollMs, resolve))
     if (snapshotter.newest.index < index) await snapshotter.take()
     if (snapshotter.newest.index < index) throw new Error(`no snapshot with entry ${index} could be written`)

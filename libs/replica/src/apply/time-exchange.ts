@@ -4,9 +4,9 @@ import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
 import type { ApplyContext } from './context.ts'
 
 const askEveryMs = 100
-/** A starting leader asks its peers for the cluster time this often before it may derive it from their wall clocks. */
+/** How many times a starting leader asks its peers for the cluster time before it falls back to their wall clocks. */
 const asksOfLeader = 3
-/** How often a starting leader asks the remaining voters for their wall clocks if those it has so far disagree. */
+/** How many times a starting leader asks the remaining voters for their wall clocks if those received disagree. */
 const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
@@ -77,7 +77,7 @@ export class ClusterClockSync {
     this.#wallClocks.clear()
   }
 
-  /** Sends a request to the leader, or from a leader to all other members. It may be lost. */
+  /** Requests the cluster time: a follower asks the leader, and a starting leader asks all other members. */
   ask(): void {
     const { pipeline, clock, link } = this.#context
     if (this.#isSource) return

@@ -8,7 +8,7 @@ export type ProposalWaiter<Command, Outcome> = {
   readonly command: Command
   /** The cluster time at which the command was proposed. */
   readonly timeMs: number
-  /** The memory that the command holds. */
+  /** The command's size in memory, which counts toward the byte limit for pending proposals. */
   readonly valueBytes: number
   /** If set, `isGone` is polled, so that the proposal is cancelled when its client has disconnected. */
   readonly caller?: { readonly isGone: boolean } | undefined

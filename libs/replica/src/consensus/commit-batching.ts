@@ -3,7 +3,7 @@
  * a write, and wakes the follower's apply thread for each one. So during a stream of writes the leader advances a
  * follower's commit index only once per `batchMs`, unless the follower has clients that wait for commits.
  *
- * This is safe, because a lower commit index is always true, and to Raft a held message is only late or lost.
+ * This is safe, because an outdated commit index is still valid, and Raft tolerates delayed or lost messages.
  */
 import type { MemberId, Message } from '@cluster/raft'
 
@@ -62,7 +62,7 @@ export class CommitIndexBatcher {
     }
   }
 
-  /** Call it when a follower forwards a proposal or a read. */
+  /** Suspends batching for a follower that has forwarded a proposal or a read, since its clients wait for commits. */
   noteClient(member: MemberId): void {
     const follower = this.#followers.get(member)
     if (follower === undefined) return

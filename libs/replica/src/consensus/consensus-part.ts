@@ -37,7 +37,7 @@ export type ConsensusStageOptions = Pick<RecoveryOptions, 'founding'> & {
   readonly random: Random
   readonly monotonicMs: () => number
   readonly timing?: ElectionTiming | undefined
-  /** Between one and two times this many applied entries stay in memory for lagging followers. Default 5,000. */
+  /** At least this many applied entries, at most twice as many, stay in memory for slow followers. Default 5,000. */
   readonly recentMax?: number | undefined
   /** Lets a simulation observe Raft through a subclass. */
   readonly createRaft?: ((options: RaftOptions) => Raft) | undefined

@@ -16,9 +16,7 @@ export type ProposalForwarderOptions = {
   /** The term of the last entry that was applied during recovery. */
   readonly appliedTerm: number
   readonly isAlone: () => boolean
-  /**
-   * This member's proposals below this sequence number (modulo 2^32) are finished, and are not sent to a leader again.
-   */
+  /** Local proposals below this sequence number (modulo 2^32) have ended, and are not sent to a leader again. */
   readonly failedBefore: () => number
   readonly withdrawn: Pick<CancelledProposalFlags, 'has'>
 }
@@ -31,8 +29,8 @@ const inflightBytesMax = 8 * 1024 * 1024
 const unflushedBytesMax = 4 * 1024 * 1024
 const proposalsPerMessageMax = 256
 /**
- * A leader still accepts a forwarded proposal this long after its timeout: more than the members' clock difference. So
- * the follower always gives up first, instead of resending a refused proposal that blocks its later ones.
+ * The leader accepts a forwarded proposal this long past its timeout, which covers clock skew. The follower thus drops
+ * an expired proposal before the leader refuses it; resending it would block all later ones.
  */
 const expiryMarginMs = 2000
 
@@ -113,7 +111,7 @@ export class ProposalForwarder {
     this.#flushedBytes = appendedBytes
   }
 
-  /** Call it with the term of each committed entry, before `settle`. */
+  /** Notes a committed entry's term; a new term makes all pending proposals be resent. Call it before `settle`. */
   noteCommittedTerm(term: number): void {
     if (term <= this.#settledTerm) return
     this.#settledTerm = term
@@ -132,9 +130,7 @@ export class ProposalForwarder {
     if (latest !== undefined) this.#context.notify({ type: 'abandoned', number: proposalSequenceFromBytes(latest) })
   }
 
-  /**
-   * Drops failed proposals, and timed-out ones that the application's thread has not failed yet after a process pause.
-   */
+  /** Drops failed and timed-out proposals. After a process pause, the apply thread may not have timed them out yet. */
   #dropFailed(): void {
     const { raft, notify } = this.#context
     const failedBefore = this.#options.failedBefore()
@@ -154,7 +150,7 @@ export class ProposalForwarder {
     return this.#context.monotonicMs() + this.#expiry.offsetMs - ageMsMax
   }
 
-  /** The next proposal to send to the leader, skipping cancelled ones; undefined if one cannot be skipped yet. */
+  /** The next proposal to send, dropping cancelled ones. Undefined if none, or if a cancelled one cannot be dropped. */
   #next(): Uint8Array | undefined {
     for (let data = this.#pending.next; data !== undefined; data = this.#pending.next) {
       const number = proposalSequenceFromBytes(data)

@@ -6,7 +6,7 @@ import type { ConsensusThreadDeps } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
 import type { ElectionTiming } from './timing.ts'
 
-/** The state of the other components at the time of a report. */
+/** The state of the transport, the log writer and snapshot transfers, from which health problems are derived. */
 export type ConsensusHealthInputs = {
   readonly peerFindings: ProblemsByTopic | undefined
   /** The tick at which the oldest write that is not durable yet was queued. */
@@ -31,7 +31,7 @@ export class ConsensusHealth {
   #heartbeats: HeartbeatMetrics
   #ticksWithoutLeader = 0
   #hasHadLeader = false
-  /** For each other member, the tick of its latest message, or of the first report that included it. */
+  /** For each other member, the tick of its latest message; if it has sent none, the tick at which tracking began. */
   readonly #heardTicks = new Map<MemberId, number>()
   #silent: readonly MemberId[] = []
   #nextReportMs = 0

@@ -22,7 +22,7 @@ const entriesPerCommitHint = 1000
 export class LogWriter {
   readonly #outbox: LogOutbox
   readonly #durableCount: () => number
-  /** Each write is durable when the log's count of durable records reaches its `recordCount`. */
+  /** Writes that await fsync, oldest first. Each is durable once the log thread has flushed `recordCount` records. */
   readonly #pending: { readonly write: PendingWrite; readonly recordCount: number }[] = []
   /** Records queued since the start, modulo 2^32. */
   #recordCount = 0
@@ -59,7 +59,7 @@ export class LogWriter {
     this.#outbox.send(message)
   }
 
-  /** Queues the writes of a `Ready`. Returns false if it need not wait for the disk, as after most commits. */
+  /** Queues the writes of a `Ready`. Returns false if it has nothing to write and no earlier write is pending. */
   persist({ snapshot, entries, hardState }: Ready['persist'], write: PendingWrite): boolean {
     const countBefore = this.#recordCount
     // The apply thread has already stored the snapshot file; the log continues after it.

@@ -8,7 +8,7 @@ const promotionLagMax = 1000
 export class Membership {
   readonly #raft: Raft
   readonly #hasExpired: (timeMs: number) => boolean
-  /** No entry after this index has changed the membership. */
+  /** The index of the last applied membership change, or an upper bound for it after a restart or a snapshot. */
   #lastChangeIndex: number
   /** On the leader, for each request to remove a member: the members that have answered a heartbeat since it came. */
   readonly #removals = new Map<string, { readonly timeMs: number; readonly answered: Set<MemberId> }>()
@@ -35,7 +35,7 @@ export class Membership {
     return this.#isAlone
   }
 
-  /** Call it whenever Raft's configuration may have changed. */
+  /** Recomputes `others` and `isAlone`. Call it whenever Raft's configuration may have changed. */
   refresh(): void {
     const { id, status } = this.#raft
     const members = membersOf(status.configuration)
@@ -43,7 +43,7 @@ export class Membership {
     this.#isAlone = status.configuration.voters.includes(id) && this.#others.length === 0
   }
 
-  /** Call it for each applied configuration entry, and for each snapshot from a leader. */
+  /** Records that the membership has changed at `index`, by a configuration entry or a snapshot from the leader. */
   noteChange(index: number): void {
     this.#lastChangeIndex = index
     this.#removals.clear()
@@ -57,9 +57,9 @@ export class Membership {
   }
 
   /**
-   * Whether the leader may propose this membership change. False if the request has timed out, or was validated against
-   * an older membership, as every duplicate was. Raft accepts a change only when all earlier ones are applied, so it
-   * applies to the membership that its requester validated.
+   * Whether the leader may propose this membership change. False if the request has timed out, would lose the quorum,
+   * or was validated before the latest membership change, which also filters out duplicates. Raft allows only one
+   * pending change, so an admitted change applies to the membership that it was validated against.
    */
   admits(change: ConfigurationChange): boolean {
     const request = decodeChangeRequest(change)
@@ -82,10 +82,10 @@ export class Membership {
     return 2 * remaining.filter((voter) => removal.answered.has(voter)).length > remaining.length
   }
 
-  /** On the leader, proposes to make a voter of one learner that has nearly caught up. */
+  /** On the leader, proposes promoting one learner to voter, if it has nearly caught up. */
   promoteLearner(appliedIndex: number): void {
     const raft = this.#raft
-    // Raft appends an empty entry in place of a change that is proposed while another one is pending.
+    // Wait until the last promotion is applied: Raft would turn a second pending change into a useless empty entry.
     if (raft.role.kind !== 'leader' || this.#promotionIndex > appliedIndex) return
     const { configuration, commit, peers } = raft.status
     const ready = peers.find(

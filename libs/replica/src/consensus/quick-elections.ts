@@ -20,14 +20,14 @@ export function pickTransferee({ status: { configuration, peers } }: Raft): Memb
 
 export class ElectionRetryTicker {
   /**
-   * Ticks spent as a pre-candidate, and in a split vote, since the last leader. Each state triggers only one early
-   * election retry, because votes take long on slow disks.
+   * Ticks spent as a pre-candidate, and in a split vote, since the last leader was known. Each counter triggers only
+   * one early retry, because on slow disks repeated retries would interrupt votes that are still being written.
    */
   #ticksAsking = 0
   #ticksSplit = 0
   #splitTerm = 0
 
-  /** Returns the `timeout-now` message to send, if the leader has just stepped down. */
+  /** Ticks Raft. If that makes this leader step down, returns the `timeout-now` message for its successor. */
   tick(raft: Raft): Message | undefined {
     const heir = pickTransferee(raft)
     raft.tick()

@@ -55,7 +55,7 @@ export class RaftDriver {
   readonly #retained = new CatchUpLogRetention()
   readonly #claims = { removed: new PeerRejectionTracker(), 'lost-log': new PeerRejectionTracker() }
   readonly #elections = new ElectionRetryTicker()
-  /** The role that the apply thread was last told. */
+  /** The Raft role that was last reported to the apply thread. */
   #role: Role | undefined
   #ticks = 0
   #nextTickMs: number
@@ -116,7 +116,7 @@ export class RaftDriver {
     return Math.max(0, this.#nextTickMs - this.#options.monotonicMs())
   }
 
-  /** Returns false if there was nothing to do. */
+  /** Runs one iteration of the Raft loop: tick, input, then `Ready` batches. Returns false if there was no work. */
   step(): boolean {
     const { toApply, timing } = this.#options
     let worked = this.#tick()
@@ -137,7 +137,7 @@ export class RaftDriver {
     const { peers, timing, monotonicMs } = this.#options
     const timeoutNow = this.#elections.tick(this.#raft)
     if (timeoutNow !== undefined) peers.send(timeoutNow)
-    // Missed ticks are not made up for: after a stall they would use up the election timeout at once.
+    // Skip missed ticks: replaying them after a process stall would trigger the election timeout at once.
     this.#nextTickMs = Math.max(this.#nextTickMs + timing.heartbeatMs, monotonicMs())
     this.#ticks += 1
     this.#forwarding.tick()
@@ -199,8 +199,8 @@ export class RaftDriver {
         raft.step(message)
         return
       case 'heartbeat':
-        // A leader's heartbeat never commits beyond what this member has acknowledged, so a higher index means a lost
-        // log.
+        // A heartbeat's commit index never exceeds what this member has acknowledged. If it is beyond the end of the
+        // local log, this member has lost entries.
         if (message.commit > raft.status.lastIndex && message.term >= raft.role.term)
           toApply.send({ type: 'excluded', why: 'lost-log' })
         else raft.step(message)
@@ -350,7 +350,7 @@ export class RaftDriver {
     if (lastChange !== undefined) {
       this.#membership.noteChange(lastChange.index)
       this.#onConfigurationChange()
-      // Store the commit index, so that the new voters elect the leader after a restart.
+      // Persist the commit index, so that a restart replays this change and holds its election among the new voters.
       log.writeHardState()
     }
     this.#startup.onReads(reads)

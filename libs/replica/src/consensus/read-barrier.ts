@@ -18,7 +18,7 @@ export class ReadBarrier {
     this.#state = { kind: 'requested' }
   }
 
-  /** Takes Raft's answers. A read that has failed is repeated. */
+  /** Handles the ReadIndex results of a `Ready`. If this barrier's request has failed, `poll` repeats it. */
   onReads(reads: Ready['reads']): void {
     for (const read of reads) {
       if (this.#state.kind !== 'asking' || read.read !== this.#state.read) continue

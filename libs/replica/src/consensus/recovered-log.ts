@@ -51,7 +51,7 @@ export class RecoveredLog {
     return { index: index + 1, term: Math.max(term, this.#hardState.term) + 1 }
   }
 
-  /** Treats all entries as committed. Returns those that `add` has held back. */
+  /** Treats the whole log as committed, for `--force-new-cluster`. Returns the entries that are not applied yet. */
   commitTail(): readonly Entry[] {
     const tail = this.#entries.filter(({ index }) => index > this.#passed.index)
     this.#passed = this.last

@@ -57,7 +57,7 @@ export class Recovery {
     return worked
   }
 
-  /** Carries out a step of a forced new cluster. */
+  /** Runs a step of `--force-new-cluster`: commits the log's tail, after appending the new membership if requested. */
   onRequest(request: ForceNewClusterRequest): void {
     const recovered = this.#log
     if (request.type === 'append-forced') {
@@ -69,7 +69,7 @@ export class Recovery {
     this.#reportRecovered()
   }
 
-  /** Hands over the recovered log. Call it once, after the apply thread has sent the members. */
+  /** Ends recovery and returns the log from which Raft starts. Call it once, after the member list has arrived. */
   finish(): RecoveredLog {
     const recovered = this.#log
     this.#recovered = undefined
@@ -123,7 +123,7 @@ export class Recovery {
   }
 
   #bootstrap(empty: RecoveredLog, data: Uint8Array): void {
-    // This empty log was created to join a cluster, but the settings now found one that does not list its member ID.
+    // Do not bootstrap if the log's member ID is not an initial member: the log was created to join a cluster.
     if (!initialConfiguration(data, empty.self).voters.includes(empty.self)) return
     const entry: Entry = { index: 1, term: 1, kind: 'empty', data }
     empty.add(entry)

@@ -13,7 +13,7 @@ export class CatchUpLogRetention {
   readonly #bytesMax: number
   /** For each follower that entries are retained for, the tick of its latest message. */
   readonly #heardTicks = new Map<MemberId, number>()
-  /** Ranges of entries that are kept only for followers that catch up after a snapshot, oldest first. */
+  /** Entry ranges whose compaction is delayed for followers that catch up after a snapshot, oldest first. */
   #runs: { readonly lastIndex: number; readonly bytes: number }[] = []
   #newBytes = 0
 
@@ -34,9 +34,7 @@ export class CatchUpLogRetention {
     this.#newBytes += entryBytes + sizeBytes
   }
 
-  /**
-   * Takes the index up to which the log would normally be compacted. Returns the index up to which it may be, if any.
-   */
+  /** Lowers the compaction index `lastIndex` to keep entries that recovering followers need. Undefined: keep all. */
   release(lastIndex: number, peers: RaftStatus['peers'], tick: number): number | undefined {
     this.#runs.push({ lastIndex, bytes: this.#newBytes })
     this.#newBytes = 0

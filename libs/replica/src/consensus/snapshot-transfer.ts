@@ -31,7 +31,7 @@ export class SnapshotReceiver {
   /** Starts to fetch the snapshot that the leader announces. Returns false if the message is stale or a duplicate. */
   onOffer(offer: InstallSnapshot): boolean {
     const { raft, ticks } = this.#context
-    // A second InstallSnapshot is a duplicate while chunks arrive; after a pause, the leader has restarted.
+    // Ignore a second InstallSnapshot while chunks are arriving. If the transfer has stalled, start again with it.
     const isActive = this.#fetch !== undefined && ticks() - this.#fetch.sinceTick < responseTicks
     if (isActive || offer.term < raft.role.term) return false
     this.#fetch = { offer, number: 0, sinceTick: ticks() }
@@ -50,7 +50,7 @@ export class SnapshotReceiver {
     this.#sendRequest()
   }
 
-  /** Raft sees the leader's message only now that the snapshot is durable. */
+  /** Passes the leader's InstallSnapshot message to Raft. It was held back until the snapshot was durable. */
   onStored(snapshot: StoredSnapshot): void {
     const offer = this.#fetch?.offer
     this.#fetch = undefined
@@ -108,7 +108,7 @@ export class SnapshotSender {
     send({ type: 'snapshot-part', from: raft.id, to: part.member, ...part })
   }
 
-  /** A follower that has stopped requesting parts is done or dead, so Raft probes it again. */
+  /** Ends the transfers whose follower has stopped requesting parts (finished or dead), so that Raft probes it. */
   tick(): void {
     for (const [member, deadline] of this.#deadlines) {
       if (this.#context.ticks() < deadline) continue

@@ -7,7 +7,7 @@ import { isClusterError } from '@cluster/prelude'
 /** The message that a worker posts when it fails. */
 export type WorkerFailure = ReturnType<typeof describeFailure>
 
-/** An error in a form that can be posted. */
+/** Converts an error to a plain object that a worker can send with `postMessage`. */
 export function describeFailure(error: unknown) {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : undefined
   if (isClusterError(error)) {

@@ -25,7 +25,7 @@ export function createLogFlushWaiter(memory: PipelineMemory, { oldest, isOldestD
   return {
     /** Whether a flush is in progress that is likely to end within the timeout. */
     isWorthwhile: () => oldest() !== undefined && oldest() !== awaited && latestFlushSeconds() * 1000 < timeoutMs,
-    /** Blocks until that flush has ended, or for the timeout. */
+    /** Blocks this thread until the oldest pending log write is durable, or until the timeout. */
     block: () => {
       awaited = oldest()
       sleepUntilWoken(word, isOldestDurable, timeoutMs)

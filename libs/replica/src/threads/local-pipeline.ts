@@ -34,9 +34,9 @@ export type SingleThreadPipelineOptions = PassedOn & {
    * cluster.
    */
   readonly founding?: Uint8Array | null | undefined
-  /** For election timeouts; default: `systemRandom`. */
+  /** The random source for election timeouts. Default: `systemRandom`. */
   readonly random?: Random | undefined
-  /** Default: `setImmediate`, and timers that keep no process alive. */
+  /** Schedules the pipeline's steps. Default: `setImmediate`, and timers that do not keep the process alive. */
   readonly schedule?: ScheduleCallback
   readonly sizes?: RingBufferSizes
   /** Wraps the log-writing stage, so that a simulation can model a slow disk. */

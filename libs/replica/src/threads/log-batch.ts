@@ -15,7 +15,7 @@ export class LogBatch {
   /** A control message (such as close or compact) that the log thread must handle once this batch is on disk. */
   after: Exclude<ConsensusToLogMessage, { type: 'hard-state' }> | undefined
   readonly #source: MessageReceiver<ConsensusToLogMessage>
-  /** An entry that overwrites one from another leader. It begins the next batch. */
+  /** An entry that does not follow the batch's last one, as when a new leader overwrites. It begins the next batch. */
   #conflicting: LogEntry | undefined
   #sizeBytes = 0
 
@@ -40,7 +40,7 @@ export class LogBatch {
     }
   }
 
-  /** Call it when the batch is durable. */
+  /** Empties the batch. Call it once the batch is durable. */
   clear(): void {
     this.entries = []
     this.hardState = undefined

@@ -21,9 +21,9 @@ export type LogWriterStageOptions = {
   readonly monotonicMs: () => number
 }
 
-/** The interval of log housekeeping under load. One slice of it delays a flush by about a millisecond. */
+/** The interval between `log.maintain` calls under load. Each call delays a flush by about a millisecond. */
 const tendEveryMs = 20
-/** The interval of log housekeeping while there are no writes. */
+/** The interval between `log.maintain` calls (segment preallocation) while there are no writes. */
 const idleTendEveryMs = 5
 /** How often an idle log checks the free space, which other programs may use up or release. */
 const roomCheckEveryMs = { full: 1000, free: 10_000 }
@@ -62,7 +62,7 @@ export function createLogWriterStage(options: LogWriterStageOptions): PipelineSt
     Atomics.store(control, sharedCounterIndex.hasRoom, hasRoom ? 1 : 0)
   }
 
-  /** Returns false if the disk is full. Nothing was written then, and the caller retries later. */
+  /** Runs a write to the log. Returns false if the disk is full; nothing was written, and the caller retries. */
   const findsRoom = (write: () => void): boolean => {
     try {
       write()

@@ -29,7 +29,7 @@ export type ApplyToConsensusMessage =
   | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
   | { readonly type: 'clock-request'; readonly request: ClockRequest }
   | { readonly type: 'clock-response'; readonly to: MemberId; readonly response: ClockResponse }
-  /** The snapshot that is being received needs this part next. */
+  /** Asks the leader for this part of the snapshot that is being received. */
   | { readonly type: 'snapshot-request'; readonly number: number }
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   | { readonly type: 'snapshot-stored'; readonly snapshot: StoredSnapshot }
@@ -47,7 +47,7 @@ export type ForceNewClusterRequest =
 /** From the consensus thread to the apply thread. */
 export type ConsensusToApplyMessage =
   | Exclude<LogToConsensusMessage, { readonly type: 'recovered' }>
-  /** Follows the committed entries of the recovered log. `lastIndex` includes its uncommitted tail. */
+  /** Sent after the recovered log's committed entries. `lastIndex` is the log's last index, committed or not. */
   | { readonly type: 'recovered'; readonly lastIndex: number }
   | { readonly type: 'role'; readonly role: Role }
   /** All entries that were committed when this member started have been delivered. */
@@ -71,7 +71,7 @@ export type ConsensusToApplyMessage =
    * One local proposal was dropped because its caller has gone. If it still commits, it arrives as an ordinary entry.
    */
   | { readonly type: 'withdrawn'; readonly number: number }
-  /** The leader's snapshot replaces the state. */
+  /** Tells the apply thread to restore the state machine from the snapshot that it received from the leader. */
   | { readonly type: 'install'; readonly snapshot: LogPosition }
 
 /** From the consensus thread to the log thread. */
@@ -83,11 +83,11 @@ export type ConsensusToLogMessage =
 /** From the log thread to the consensus thread, which relays each message to the apply thread. */
 export type LogToConsensusMessage =
   | { readonly type: 'opened'; readonly opened: OpenedLogState }
-  /** Follows the last entry that the log held when it was opened. */
+  /** Ends the replay: sent after the last entry that the log held when it was opened. */
   | { readonly type: 'recovered' }
   | Close
 
-/** Travels apply → consensus → log, and back once the log is closed. */
+/** Requests shutdown. It goes from the apply thread via consensus to the log thread, and returns as confirmation. */
 type Close = { readonly type: 'close' }
 
 /** A snapshot is durable, so the log may drop the entries up to `keepAfterIndex`. */

@@ -7,7 +7,7 @@ import type { Pipeline } from './pipeline.ts'
 import { startWorkerPipeline, type WorkerPipelineOptions } from './worker-pipeline.ts'
 
 export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'workerFile'> & {
-  /** Undefined: everything runs in this thread. */
+  /** The script for the worker threads. If undefined, Raft and the log run in the calling thread. */
   readonly workerFile: string | URL | undefined
   readonly monotonicMs: () => number
 }
@@ -15,7 +15,7 @@ export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'worker
 /** The size limit of an entry's data: a log segment minus its overhead. */
 export const entryBytesMaxForSegment = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
 
-/** @throws WalError, HttpError; with workers they come through `onFatal` */
+/** Opens the log and the peer port. @throws WalError, HttpError; worker threads report them through `onFatal` */
 export async function openPipeline({ workerFile, monotonicMs, ...options }: OpenPipelineOptions): Promise<Pipeline> {
   // Random, so that log entries from an earlier run are not mistaken for proposals of this one.
   const origin = randomInt(2 ** 32)

@@ -4,11 +4,11 @@ import { createFutexWord } from './wake.ts'
 import { cancelledProposalFlagsMax } from './withdrawn-proposals.ts'
 
 export const defaultRingBufferSizes = {
-  /** For proposals on their way to the consensus thread. */
+  /** The size of the ring buffer that carries proposals to the consensus thread. */
   proposalsBytes: 8 * 1024 * 1024,
-  /** For entries on their way to the log thread. */
+  /** The size of the ring buffer that carries entries to the log thread. */
   appendsBytes: 8 * 1024 * 1024,
-  /** For committed entries on their way to the apply thread, and for the replay of the log at start. */
+  /** The size of the ring buffers for committed entries to the apply thread, and for the log replay at start. */
   committedBytes: 1024 * 1024,
 }
 
@@ -22,9 +22,9 @@ export type PipelineMemory = Readonly<ReturnType<typeof createPipelineMemory>>
 export const sharedCounterIndex = {
   /** How many records the log thread has made durable since the start, modulo 2^32. */
   durableCount: 0,
-  /** 1: the disk has room for client writes. */
+  /** 1 while the disk has space for client writes, else 0. */
   hasRoom: 16,
-  /** 1: the threads must end at once, and drop pending work. */
+  /** Set to 1 to make the threads exit at once and drop pending work. */
   stop: 32,
   /** Flushes measured since the start, modulo 2^32. */
   flushCount: 48,

@@ -17,7 +17,7 @@ type StageRunner = {
   readonly waitForWork: (hasWork: () => boolean, callback: () => void) => void
   /** Calls back once, when the consensus or log stage has failed: nothing will be committed any more. */
   readonly onFatal: (callback: (error: Error) => void) => void
-  /** Call it with the `close` message, so that the exit of a worker is not reported as a failure. */
+  /** Marks the coming exit of the workers as expected, not a failure. Call it when sending the `close` message. */
   readonly expectEnd: () => void
   /** Waits until the consensus and log stages have ended after a `close` message, and terminates those that do not. */
   readonly end: () => Promise<void>
@@ -37,7 +37,7 @@ export function connectPipeline(
     ...runner,
     /** The ring to the consensus thread, into which proposals are encoded without a copy. */
     proposals,
-    /** Writes to the same ring: control messages, and proposals that are too large for one record. */
+    /** Sends control messages, and proposals too large for one record, through the `proposals` ring. */
     sender: new MessageSender<ApplyToConsensusMessage>(proposals),
     /** Delivers the recovered log, and then committed entries and control messages. */
     committed,

@@ -44,7 +44,7 @@ export class MessageSender<Message extends InterThreadMessage = never> {
     this.#writer = writer
   }
 
-  /** Whether a message is half sent. */
+  /** Whether a large message is only partly written to the ring. */
   get isBusy(): boolean {
     return this.#rest !== undefined
   }
@@ -94,7 +94,7 @@ export class MessageSender<Message extends InterThreadMessage = never> {
     return true
   }
 
-  /** Sends a run of committed local proposals by number. Returns false if the ring is full. */
+  /** Sends a range of committed local proposals as sequence numbers, without data. False if the ring is full. */
   sendOwnRun(firstIndex: number, term: number, firstNumber: number, count: number): boolean {
     assert(this.#rest === undefined, 'one message at a time')
     const offset = this.#reserve(proposalRangeRecordBytes)
@@ -225,7 +225,7 @@ const fromUtf8 = new TextDecoder()
 
 const lengthBytes = 4
 
-/** The content of a `control` record. */
+/** Encodes a message between threads as a `control` record: JSON length, JSON, then the optional binary `data`. */
 export function encodeControlMessage({ data, ...fields }: InterThreadMessage): Uint8Array {
   const json = toUtf8.encode(JSON.stringify(data === undefined ? fields : { ...fields, data: true }))
   const bytes = new Uint8Array(lengthBytes + json.length + (data?.length ?? 0))

@@ -43,7 +43,7 @@ export function runStageOnEventLoop(
     let isWaiting = false
     let timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined
 
-    /** One turn handles the input of all sockets that were readable together. */
+    /** Schedules one turn with `setImmediate`, so that input from all readable sockets is handled together. */
     const schedule = (): void => {
       if (isScheduled) return
       isScheduled = true

@@ -19,7 +19,7 @@ export type WorkerPipelineOptions = Omit<ConsensusWorkerData, 'role' | 'memory'>
   readonly workerFile: string | URL
   readonly log: WalOpenOptions
   readonly sizes?: RingBufferSizes | undefined
-  /** Logs a line about other members for the operator. */
+  /** Logs a message from the peer transport, such as a malformed frame from another member. */
   readonly say: (text: string) => void
 }
 

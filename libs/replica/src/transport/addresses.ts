@@ -1,6 +1,6 @@
 /**
- * Where to dial the other members. The member list can be changed only through a leader, so members that all have new
- * addresses find each other by their settings instead. The handshake names the receiver, so a wrong guess is refused.
+ * Chooses the URLs for dialing other members. Updating the member list needs a leader, so members that have all moved
+ * use their configured URLs. The handshake names the receiver, so dialing the wrong member is harmless.
  */
 import type { ProblemsByTopic } from '../problems.ts'
 import type { MembershipView } from './peers.ts'
@@ -30,7 +30,7 @@ export function hasOwnPeerUrlChanged(list: MemberList, { own }: PeerUrlSettings)
 export const configuredPeerUrls = (list: MemberList, configured: PeerUrlSettings): readonly string[] =>
   hasOwnPeerUrlChanged(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 
-/** The warning of a member whose peer URL has changed, and that reaches no leader. */
+/** The health warning for a leaderless member whose configured peer URL differs from the one in the member list. */
 export const changedPeerUrlProblem = (list: MemberList, { own }: PeerUrlSettings): ProblemsByTopic => ({
   address: `this member has a new address: it is listed at ${ownListedUrls(list).join()}, and its settings say ${own.join()}; if the others have moved too, list the new peer URLs of all members in its settings`,
 })

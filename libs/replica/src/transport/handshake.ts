@@ -12,7 +12,7 @@ import type { MemberRejectionReason, MembershipView } from './peers.ts'
 
 export const peerProtocolName = 'cluster-peer'
 
-/** The HTTP status for another format version, cluster or member. */
+/** The HTTP status that rejects a peer handshake with the wrong wire version, cluster ID or receiver ID. */
 export const handshakeMismatchHttpStatus = 412
 
 /** The reasons for which a peer rejects this member's handshake: removed, or log lost. */
@@ -30,7 +30,7 @@ export type HandshakeRejection = {
   readonly problem?: string
 }
 
-/** The body names member and cluster, so that an unrelated server's 409 or 410 does not make a member shut down. */
+/** A rejection that names member and cluster, so that an unrelated server's 409 or 410 cannot shut a member down. */
 const exclusion = (why: Refused, member: string, clusterId: string): HandshakeRejection => ({
   status: exclusionStatus[why],
   reason:
@@ -90,7 +90,7 @@ export function checkHandshake(
     const reason = `two clusters have the same ID: a forced new cluster has separated ${own} from ${peer}; keep both directories`
     return { status: handshakeMismatchHttpStatus, reason, problem: reason }
   }
-  // A member publishes its name only after it has stored its leader's first entry, so its log cannot be empty.
+  // A named member has stored entries before (it publishes its name through the log), so an empty log means data loss.
   const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
   const lostLog = exclusion('lost-log', from, clusterId)
   const cameBack = (directory: string): string => `${peer} came back with ${directory}: replace it by a new member`

@@ -17,7 +17,7 @@ import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
   readonly network: PeerNetwork
-  /** Undefined until the log is recovered. No stream is opened or accepted before that. */
+  /** The current membership; undefined until the log is recovered. No stream is opened or accepted before that. */
   readonly view: () => MembershipView | undefined
   readonly urlsOf: (member: MemberId) => readonly string[]
   /** Further URLs to try for a member whose address may have changed since the member list was written. */
@@ -63,7 +63,7 @@ export class OutgoingStreams {
     this.#options = options
   }
 
-  /** A message that cannot be sent is dropped, which Raft tolerates. */
+  /** Sends a message to a peer, opening the stream if needed. It may be dropped, which Raft tolerates. */
   send(message: PeerMessage): void {
     const stream = this.#streamTo(message.to, channelOf(message))
     if (stream.open !== undefined && minWireVersionForMessage(message) > stream.open.version) return
@@ -95,7 +95,7 @@ export class OutgoingStreams {
     }
   }
 
-  /** Closes a peer's streams except recently opened ones, or two members would make each other reconnect forever. */
+  /** Closes a peer's streams. Recent ones are kept, because two members could otherwise reset each other forever. */
   resetStale(to: MemberId): void {
     this.reset(to, this.#options.silenceTimeoutMs / 2)
   }
@@ -124,7 +124,7 @@ export class OutgoingStreams {
     return getOrCreate(this.#streams, `${to} ${channel}`, create)
   }
 
-  /** After a partition, TCP's backoff can last as long as the partition did. So streams to a silent peer are replaced. */
+  /** Tracks unanswered sends, and reconnects to a silent peer: TCP's backoff could long outlast a partition. */
   #noteSent(to: MemberId): void {
     const { silenceTimeoutMs } = this.#options
     const nowMs = this.#options.network.monotonicMs()

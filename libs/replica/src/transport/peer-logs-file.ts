@@ -9,7 +9,7 @@ import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
 export type PeerLogPositionsFile = ReturnType<typeof openPeerLogPositionsFile>
 
-/** A new peer is saved at once. Terms and indexes wait this long, because they change with every write. */
+/** The delay before changed terms and indexes are saved, as they change constantly. A new peer is saved at once. */
 const saveDelayMs = 5000
 
 /**
@@ -26,7 +26,7 @@ export function openPeerLogPositionsFile(directory: string, owner: string) {
     clearTimeout(timer)
     timer = undefined
     const text = `${JSON.stringify({ owner, peers: logs.all })}\n`
-    // A full disk must not stop the member. The file keeps an older state, which is still true.
+    // A full disk must not stop the member. The older positions in the file remain valid lower bounds.
     saving = saving.then(() => writeFileAtomic(path, text, { mode: 0o600, fsync: true })).catch(() => undefined)
   }
   const logs: PeerLogLossDetector = new PeerLogLossDetector(readPeers(path, owner), (isNewPeer) => {

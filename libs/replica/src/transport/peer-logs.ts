@@ -23,7 +23,7 @@ export const hasLogRegressed = (log: PeerLogPosition, earlier: PeerLogPosition):
   log.incarnation !== earlier.incarnation || log.term < earlier.term || log.index < earlier.index
 
 export class PeerLogLossDetector {
-  /** The highest durable term and applied index that each peer has shown, and the process that showed them. */
+  /** The highest durable term and applied index that each peer has reported, and the ID of that peer's process. */
   readonly #known: Map<MemberId, ReportedLogPosition>
   readonly #onChange: (isNewPeer: boolean) => void
 

@@ -1,12 +1,10 @@
-/**
- * Messages between members as bytes: a head as JSON, then entries or proposals as they are. Format: docs/formats/peer.md.
- */
+/** The wire format between members: a JSON header, then raw entries or proposals (docs/formats/peer.md). */
 import type { Entry } from '@cluster/raft'
 import { decodeEntryKind, entryKind } from '../entry.ts'
 import type { PeerMessage } from './peers.ts'
 
 const formatVersion = 2
-/** The latest version first. Supporting the previous one too allows rolling upgrades. */
+/** The wire format versions that this member speaks, latest first. The previous one allows rolling upgrades. */
 export const supportedVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
 /** The first format version that has this message. It is not sent on streams of an older version. */
@@ -14,11 +12,11 @@ export const minWireVersionForMessage = ({ type }: PeerMessage): number => (type
 
 const utf8 = new TextDecoder()
 
-/** Term (8, float), kind (1), length of the data (4). */
+/** The size of an entry's header on the wire: term (8-byte float), kind (1 byte), data length (4 bytes). */
 const entryHeadBytes = 13
 const lengthBytes = 4
 
-/** A message in pieces, to be sent one after the other. */
+/** Encodes a message as a list of buffers that together form one frame. */
 export function encodePeerMessage(message: PeerMessage): readonly Uint8Array[] {
   switch (message.type) {
     case 'append-entries': {

@@ -72,7 +72,7 @@ export type MemberRejectionReason =
   | 'removed'
   /** The member has run before, and its log is new or an older copy: it has forgotten votes and entries. */
   | 'lost-log'
-  /** It has founded a new cluster with the IDs of an older one, which still runs and counts it as a member. */
+  /** The member lost its data and bootstrapped a new cluster, while its old cluster with the same IDs still runs. */
   | 'refounded'
 
 /** The transport between members. It may lose, delay and duplicate messages, but never alters them. */
@@ -89,7 +89,7 @@ export interface PeerTransport {
    * call.
    */
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
-  /** Describes each unreachable member under the topic `member ID`, and peers that were refused. */
+  /** Health problems of the transport: unreachable members (keyed `member <id>`), and refused handshakes. */
   readonly problems?: () => ProblemsByTopic
 }
 

@@ -16,7 +16,7 @@ export async function assertQuorumIsLost(view: MembershipView, tls: PeerTls | un
   await probeOtherMembers(view, client)
 }
 
-/** `assertQuorumIsLost` with the caller's HTTP client. */
+/** Like `assertQuorumIsLost`, but uses the given HTTP client: throws if the other members still have a quorum. */
 export async function probeOtherMembers(view: MembershipView, client: Pick<HttpClient, 'fetch'>): Promise<void> {
   const { self, clusterId, members, configuration } = view
   const asked = members
@@ -44,7 +44,7 @@ async function askStatus(
   try {
     const response = await client.fetch({ url: `${url}/status`, signal: AbortSignal.timeout(timeoutMs) })
     const text = await readText(response.body)
-    // A restored backup has a new cluster ID, and may start while its source still runs.
+    // Ignore other clusters: a restored backup has a new cluster ID, and may start while the original still runs.
     if (getHeader(response.headers, 'x-cluster') !== clusterId) return undefined
     return { id, leader: JSON.parse(text).leader }
   } catch {

@@ -34,7 +34,7 @@ export type SocketTransportOptions = {
 }
 
 export interface SocketTransport extends PeerTransport {
-  /** In the order of `listen`. */
+  /** The open peer listeners, one for each address in the `listen` option, in the same order. */
   readonly listeners: readonly HttpListener[]
   readonly close: () => Promise<void>
 }
@@ -73,7 +73,7 @@ export async function openSocketTransport(options: SocketTransportOptions): Prom
 }
 
 export type StreamTransportOptions = Omit<SocketTransportOptions, 'listen' | 'directory'> & {
-  /** Called once the log is open, with a text that identifies it. By default nothing is known about the peers' logs. */
+  /** Loads the peers' last known log positions, once the local log is open. `owner` identifies the local log. */
   readonly loadPeerLogs?: ((owner: string) => PeerLogLossDetector | undefined) | undefined
   readonly network: PeerNetwork
   readonly tls?: PeerTls | undefined

@@ -99,7 +99,7 @@ function whyNotWanted(unit: Unit): 'inactive' | 'target-state-missing' | 'target
   return unit.unknownTargetState === undefined ? 'target-state-missing' : 'target-state-unknown'
 }
 
-/** Verdicts for a global unit. Agents place these, not the engine, so the agents' rules apply. */
+/** Whether each machine would run a global unit. Its agent decides that, not the engine, so the agent's rules apply. */
 function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[] {
   const { machines, units } = planner.state()
   const globals = units.filter(({ requirements }) => requirements.global)

@@ -44,7 +44,7 @@ export type MachineOfPeerState =
   | { readonly peer: string; readonly kind: 'missing' | 'waiting' | 'inactive' | 'global' }
   | { readonly peer: string; readonly kind: 'placed'; readonly machine: string }
 
-/** The verdict for one machine, with the line of the unit file that causes it. */
+/** Whether one machine can run the unit (its verdict), with the line of the unit file that decides this. */
 export type MachineExplanation = MachineVerdict & {
   /** Absent if no line causes the verdict (`fits`, `cordoned`, `machine-gone`), or if the text was not given. */
   readonly line?: DecidingUnitFileLine | undefined

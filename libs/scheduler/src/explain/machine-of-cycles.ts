@@ -27,7 +27,7 @@ export function findMachineOfCycles(units: readonly Pick<Unit, 'name' | 'require
 
 type Peers = ReadonlyMap<string, readonly string[]>
 
-/** Repeatedly removes the units that have no peer, and returns the rest. */
+/** Repeatedly removes the units with no outgoing edge, which cannot be part of a cycle, and returns the rest. */
 function withoutEnds(peers: Peers): ReadonlySet<string> {
   const followers = followersIn(peers)
   const open = new Map([...peers].map(([name, list]) => [name, new Set(list.filter((peer) => peers.has(peer))).size]))

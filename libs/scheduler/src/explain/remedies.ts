@@ -32,7 +32,7 @@ export type Remedy = RemedyAction & {
   readonly size: number
   /** The action as a change for the planner. The ID of an added machine is a placeholder. */
   readonly change: ClusterChange
-  /** The result of the dry run. The unit is among its moves. */
+  /** The result of the dry run. Its `moves` include the unit that this remedy places. */
   readonly outcome: DryRun
 }
 

@@ -18,8 +18,8 @@ export type DecidingUnitFileLine = {
 export type UnitTextLookup = (unit: string) => string | undefined
 
 /**
- * Finds the line that decides a verdict on a unit; every text is read once. `undefined` for a verdict that rests on no
- * line (`fits`, `machine-gone`, `cordoned`), or without the text.
+ * Creates a function that finds the unit file line behind a placement verdict; each file is parsed once. It returns
+ * `undefined` if no line causes the verdict (`fits`, `machine-gone`, `cordoned`), or if the file's text is missing.
  */
 export function createDecidingLineFinder(
   textOf: UnitTextLookup,

@@ -104,7 +104,7 @@ export function createClusterModel(
     else if (machine !== undefined && globals.isNear(entry)) globals.fill(machine)
   }
 
-  /** Frees a replaced unit's interned globs and requirements. First add the new unit, which may share them. */
+  /** Frees a removed unit's interned globs and requirements. Call it after adding a successor that may share them. */
   function release(entry: UnitEntry): void {
     const { unused, hasGlobsLess } = units.release(entry)
     if (unused !== undefined) machines.forget(unused)
@@ -157,7 +157,7 @@ export function createClusterModel(
       for (const member of members) member.liveMachine = undefined
       waiting.wakeByMachineId(id)
     }
-    // Put the units back on the machine that the registry names, and queue them for a placement check.
+    // Each unit that the registry assigns to the removed machine is modelled as being there, and is checked again.
     for (const member of stored.machineWent(id, members, mayBeAlive)) {
       if (member.machine === undefined) move(member, id)
       review.add(member)

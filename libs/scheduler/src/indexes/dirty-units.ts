@@ -9,7 +9,7 @@ import { createWorkQueue } from './work-queue.ts'
 
 export type DirtyUnitsWriter = ReturnType<typeof createDirtyUnits>
 
-/** The queues without the methods through which the cluster model reports events. */
+/** The planner's view of the units that need another check. It lacks the methods that mark units as dirty. */
 export type DirtyUnits = Pick<DirtyUnitsWriter, 'review' | 'replaced' | 'waiting' | 'stuck' | 'version' | 'untracked'>
 
 export function createDirtyUnits() {
@@ -31,9 +31,9 @@ export function createDirtyUnits() {
     /** Units that may have a `Replaces=` relation with another unit on their machine. */
     replaced,
     waiting,
-    /** Units displaced by `Replaces=` that fit nowhere else, with the change counters at that attempt. */
+    /** Units displaced by `Replaces=` that fit nowhere else. The value is a version: they are retried if it changes. */
     stuck,
-    /** A change counter: a unit leaves a machine, a `MachineOf=` peer arrives, or a machine joins or leaves. */
+    /** Increases when a unit leaves a machine, a global unit or `MachineOf=` peer arrives, or machines change. */
     version: (): number => version,
     /** Runs a trial that undoes its own moves, without marking any unit dirty. */
     untracked<T>(attempt: () => T): T {

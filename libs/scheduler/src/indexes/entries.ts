@@ -1,6 +1,6 @@
 /**
- * The planner's internal form of units and machines. Names have ranks and globs have numbers, so that no decision
- * compares strings. Only the cluster model writes the mutable fields.
+ * The planner's internal form of units and machines. Names get integer sort keys (ranks) and globs integer IDs, so that
+ * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
 import type { Machine, Unit } from '../model.ts'
 import { compareText } from '../order.ts'
@@ -9,7 +9,7 @@ import type { InternedRequirements } from './shape.ts'
 export type UnitEntry = {
   readonly unit: Unit
   /**
-   * Sort key in name order. A unit that is added later shares its predecessor's rank; `compareByName` then compares the names.
+   * Sort key in name order. A unit added later shares its predecessor's rank; `compareByName` breaks the tie by name.
    */
   readonly rank: number
   readonly isWanted: boolean
@@ -67,7 +67,7 @@ export type UnitsOnMachine = {
 export const compareByName = (one: UnitEntry, other: UnitEntry): number =>
   one.rank - other.rank || (one === other ? 0 : compareText(one.unit.name, other.unit.name))
 
-/** The member with the smallest name that passes the test. */
+/** Of the units that pass `test`, the first in name order. */
 export function findFirstUnitByName(
   members: Iterable<UnitEntry>,
   test: (entry: UnitEntry) => boolean,

@@ -77,7 +77,7 @@ export function indexGlobs(globs: Iterable<string> = []) {
 
 type Glob = { readonly id: number; readonly text: string; readonly matches: (name: string) => boolean }
 
-/** The last lookup for one prefix length. Names arrive sorted, so the next name usually has the same prefix. */
+/** Caches the last lookup of globs for one prefix length. Names arrive sorted, so the prefix usually repeats. */
 type PrefixLength = {
   readonly size: number
   readonly uses: number

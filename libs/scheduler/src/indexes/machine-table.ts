@@ -17,10 +17,10 @@ export type MachineTable = ReturnType<typeof createMachineTable>
 /** The machines whose load has changed, with their previous load; `undefined` for a machine that has joined. */
 export type MachineLoadChanges = Map<MachineEntry, number | undefined>
 
-/** The machines that meet one metadata requirement: a flag per rank, and a load index. */
+/** The machines that meet one metadata requirement: as flags indexed by machine rank, and sorted by load. */
 type MachineClass = { readonly fits: Uint8Array; readonly loads: LoadIndex }
 
-/** Distance between ranks, so that new machines can join without renumbering. */
+/** Distance between machine ranks (integer sort keys in ID order), so that machines can join without renumbering. */
 const gap = 4
 
 /** @throws SchedulerError scheduler/duplicate-machine */
@@ -130,7 +130,7 @@ export function createMachineTable(machines: readonly Machine[]) {
       })
       return rank < 0 ? undefined : byRank[rank]
     },
-    /** Adds a machine. Takes O(log n), or O(n) if no rank is free between its neighbours. */
+    /** Adds a machine. Takes O(log n), or O(n) if no sort key is free between its neighbours and all are renumbered. */
     join(machine: Machine): MachineEntry {
       const entry = createMachineEntry(machine, 0)
       note(entry, undefined)

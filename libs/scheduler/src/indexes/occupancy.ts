@@ -81,7 +81,7 @@ export class MachineOccupancy implements UnitsOnMachine {
     if (matchedBy.length > 0) this.#matches = counted(this.#matches, matchedBy, by)
   }
 
-  /** Whether another member declares a glob that matches the unit, or matches a glob that the unit declares. */
+  /** Whether another unit on this machine declares a glob that matches `entry`, or is matched by a glob of `entry`. */
   #meets(entry: UnitEntry, own: readonly number[], carriers: Counts | undefined): boolean {
     const { matchedBy } = entry.shape
     if (carriers !== undefined) {
@@ -101,7 +101,7 @@ export class MachineOccupancy implements UnitsOnMachine {
   }
 }
 
-/** Number of members per glob ID. */
+/** For each glob ID, the number of units on the machine that declare the glob, or whose names it matches. */
 type Counts = Map<number, number>
 
 function counted(counts: Counts = new Map(), globs: readonly number[], by: number): Counts {

@@ -5,7 +5,7 @@
 
 export type OrderedBitSet = ReturnType<typeof createOrderedBitSet>
 
-/** @param capacity members are below it; every call takes O(log32 capacity) */
+/** Creates an empty set of the integers from 0 to `capacity - 1`. Each operation takes O(log32 capacity). */
 export function createOrderedBitSet(capacity: number) {
   const levels: Int32Array[] = []
   for (let size = Math.max(capacity, 1); ; ) {

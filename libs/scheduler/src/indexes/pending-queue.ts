@@ -1,7 +1,7 @@
 /**
  * The units without a machine, grouped by shape (equal placement requirements), like kube-scheduler's queue of
- * unschedulable pods. A shape sleeps when no machine fits it. Only an event on a machine can change that, so a woken
- * shape is checked against only the machines that had one.
+ * unschedulable pods. A group that fits no machine is skipped (it sleeps) until a change on a machine wakes it, and
+ * is then checked against only the machines that changed.
  */
 
 import { SetMultimap } from '@cluster/prelude'
@@ -14,13 +14,13 @@ type Queue = {
   readonly shape: InternedRequirements
   readonly entries: SortedUnitSet
   candidates: 'unknown' | Set<MachineEntry>
-  /** Whether the queue is in the indexes that trigger a retry. That is needed only once no machine fitted its units. */
+  /** Whether the queue is registered for retries on machine changes. It is, once its units have fitted no machine. */
   isIndexed: boolean
 }
 
 export function createPendingQueue() {
   const queues = new Map<InternedRequirements, Queue>()
-  /** Recycled lists of closed queues. Most queues are opened for one unit and closed at once. */
+  /** A pool of empty unit sets for reuse, because most queues are created for one unit and dropped right after. */
   const spare: SortedUnitSet[] = []
   const awake = new Set<Queue>()
   /** By glob ID: the queues of pending units that declare it in `Conflicts=`, and of those whose names it matches. */

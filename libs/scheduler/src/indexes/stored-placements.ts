@@ -8,7 +8,7 @@ import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
-/** The placements without the methods through which the cluster model reports events. */
+/** The planner's view of the placements in the registry. It lacks the methods that only the cluster model may call. */
 export type StoredPlacements = Omit<ReturnType<typeof createStoredPlacements>, WriteMethod>
 type WriteMethod = 'set' | 'add' | 'remove' | 'machineCame' | 'machineWent' | 'withOrphanTarget'
 
@@ -64,7 +64,7 @@ export function createStoredPlacements(
     targetedGlobals,
     /** IDs of machines that are not registered, but whose loss is not confirmed. */
     unconfirmed,
-    /** Whether an unregistered machine keeps its units because its loss is not confirmed (docs/rules/fleet.md trap 5). */
+    /** Whether an unregistered machine keeps its units until its loss is confirmed (docs/rules/fleet.md trap 5). */
     mayBeAlive: (id: string): boolean => policy.unconfirmedLoss === 'keep-units' && unconfirmed.has(id),
     /** Units that should run and have no live machine, as of the last `updateUnplaced`. */
     unplaced,
@@ -94,7 +94,7 @@ export function createStoredPlacements(
       entry.storedMachine = id
       add(entry)
     },
-    /** A new unit takes over the machine in a leftover `target` key of its name, unless it names a machine itself. */
+    /** If the registry has a leftover placement under a new unit's name, assigns the unit there unless it is placed. */
     withOrphanTarget(unit: Unit): Unit {
       const orphan = orphans.get(unit.name)
       orphans.delete(unit.name)

@@ -1,4 +1,4 @@
-/** All units by name, with the units that name each in `MachineOf=`, and their interned globs and requirements. */
+/** All units by name, with a reverse index of `MachineOf=`, and the units' interned globs and requirements. */
 
 import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'

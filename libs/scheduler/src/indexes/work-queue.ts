@@ -1,6 +1,6 @@
 /**
- * A set of units that the planner must check again, visited in name order. The result is the same as a pass over all
- * units, because a visit of any other unit would change nothing.
+ * A set of units that the planner must check again, visited in name order. Checking only these gives the same plan as
+ * checking all units, because no change has affected the others.
  */
 import { compareByName, type UnitEntry } from './entries.ts'
 import { createEntryHeap, type EntryHeap } from './entry-heap.ts'

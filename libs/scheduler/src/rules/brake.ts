@@ -7,11 +7,11 @@ import type { EngineTask } from '../model.ts'
 
 /** The thresholds above which the engine stops moving units off lost machines. */
 export type RescheduleBrakePolicy = {
-  /** The share of all placed units that may leave lost machines within the window; 1 never brakes. */
+  /** The fraction of all placed units that may move off lost machines within `windowMs`; 1 means no limit. */
   readonly movedShareMax: number
-  /** How far back moves count, and how close together machines vanish "at once", in milliseconds. */
+  /** Length of the sliding window in which machine losses and unit moves are counted, in milliseconds. */
   readonly windowMs: number
-  /** The loss of at most this many machines within the window is never braked. */
+  /** If at most this many machines are lost within `windowMs`, all their units are rescheduled without a limit. */
   readonly freeLosses: number
 }
 

@@ -27,9 +27,9 @@ export type PlanViolation = {
     | 'machine-gone'
     /** The unit has a machine although it should not run. */
     | 'inactive'
-    /** A global unit has a target key, which this policy removes. */
+    /** A global unit is assigned to one machine in the registry, although the policy clears such placements. */
     | 'global'
-    /** A target key has no unit, and this policy removes such keys. */
+    /** The registry has a placement for a unit that does not exist, although the policy clears such placements. */
     | 'orphan-target'
     | 'machine-id'
     /** The machine lacks required metadata; `other` is the key. */
@@ -180,8 +180,8 @@ const missingPeers = ({ requirements }: Unit, present: readonly Unit[]): readonl
   [...new Set(requirements.machineOf)].filter((peer) => !present.some(({ name }) => name === peer))
 
 /**
- * fleet always separates a unit from the one that replaces it. With the fix for docs/rules/fleet.md trap 9, they stay
- * together while no other machine fits.
+ * Reports a unit that shares a machine with one that `Replaces=` it. Our default policy allows that while no other
+ * machine fits; fleet 1.0 never does (docs/rules/fleet.md trap 9).
  */
 function checkReplaced(unit: Unit, here: Place, scene: MachinesById, { replacement }: Policy, broken: Report) {
   const by = here.present.filter((other) => isReplacing(other, unit))
@@ -193,7 +193,7 @@ function checkReplaced(unit: Unit, here: Place, scene: MachinesById, { replaceme
   return by.flatMap(({ name }) => broken('replaced', `${name} replaces it${remedy}`, name))
 }
 
-/** A machine that fits the unit and its `MachineOf=` followers, provided that no unit left behind loses a peer. */
+/** A machine that fits the unit and its `MachineOf=` dependents; none if the move breaks another `MachineOf=`. */
 function destinationOf(unit: Unit, here: Place, scene: MachinesById): Place | undefined {
   const group = new Set([unit])
   for (const { name } of group) {

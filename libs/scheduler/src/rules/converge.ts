@@ -36,7 +36,7 @@ export function planUntilConverged(draft: DraftPlan): readonly PlanStep[] {
 
 /**
  * Evicts the units that cannot stay: first those with unmet requirements, then the loser of each conflict. An evicted
- * unit takes its `MachineOf=` followers along.
+ * unit's dependents (the units that name it in `MachineOf=`) are evicted too.
  */
 function evictUnable(draft: DraftPlan): void {
   const { model } = draft
@@ -84,7 +84,7 @@ function evict(draft: DraftPlan, first: UnitEntry, firstReason: string): void {
   }
 }
 
-/** Schedules every pending unit that fits a machine, each followed directly by its pending followers. */
+/** Schedules every pending unit that fits a machine, and right after it the pending units with `MachineOf=` on it. */
 function placeWaiting(draft: DraftPlan): void {
   const { model } = draft
   model.dirty.waiting.inOrder((entry) => {

@@ -80,7 +80,7 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): re
   return steps.filter((step) => isMove(step) || placed.has(step.entry))
 }
 
-/** The unschedule tasks for the targets of units that have become global or no longer exist (trap 58), by name. */
+/** Tasks that delete the placements of units that are now global or gone, by name (docs/rules/fleet.md trap 58). */
 function clearStaleTargets({ stored }: ClusterModel): readonly EngineTask[] {
   const ofGlobals = [...stored.targetedGlobals].flatMap(({ unit, storedMachine: machine }): readonly EngineTask[] =>
     machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: unscheduleGlobalReason }],

@@ -9,7 +9,7 @@ export type MissingMetadata = {
   readonly found?: string | undefined
 }
 
-/** Every required key that the machine does not meet; none: the requirement is met. */
+/** The `MachineMetadata=` keys for which the machine has no allowed value; empty if it meets the requirement. */
 export function missingMetadata(
   required: FleetRequirements['metadata'],
   metadata: Machine['metadata'],

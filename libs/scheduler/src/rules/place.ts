@@ -4,8 +4,8 @@ import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { placementPenalty } from './placement-rules.ts'
 
 /**
- * The least loaded of the machines with the lowest penalty; `undefined` if every machine is filtered out. The search goes
- * by load and stops at the first machine without a penalty.
+ * The least loaded of the machines with the lowest `placementPenalty`; `undefined` if none can run the unit. Machines
+ * are tried in order of load, and the search stops at the first one without a penalty.
  */
 export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
   let fallback: MachineEntry | undefined

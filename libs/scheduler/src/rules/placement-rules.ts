@@ -1,6 +1,6 @@
 /**
- * The placement rules, each written once. As in kube-scheduler, a filter rules a machine out and a score ranks the machines
- * that remain. Rules and their order: docs/rules/fleet.md §5.3.
+ * The placement rules. As in kube-scheduler, a filter rules a machine out and a score ranks the machines that remain.
+ * Rules and their order: docs/rules/fleet.md §5.3.
  */
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
@@ -24,19 +24,19 @@ export type PlacementVerdict =
   | { readonly kind: 'peer-missing'; readonly peer: string }
   /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
   | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
-  /** The unit fits, but `Replaces=` then moves one: the other for `replaces`, this one for `replaced-by`. */
+  /** The unit fits, but `Replaces=` would then evict either `unit` (`replaces`) or this one (`replaced-by`). */
   | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
   /** The machine takes no further units. */
   | { readonly kind: 'cordoned' }
   /** The machine is not alive. */
   | { readonly kind: 'machine-gone' }
 
-/** The verdict on a unit for one machine. */
+/** Whether one machine can run a unit, and if not, why. */
 export type MachineVerdict = { readonly machine: string; readonly verdict: PlacementVerdict }
 
 type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result
 
-/** A hard constraint. `passes` is on the planner's hot path and must not allocate; `explain` runs only after it has failed. */
+/** A hard constraint. `passes` is on the hot path and must not allocate; `explain` runs only if `passes` is false. */
 type Filter = { readonly passes: Rule<boolean>; readonly explain: Rule<PlacementVerdict | undefined> }
 
 /** A preference. The machine with the lowest sum of penalties wins, and among those the least loaded one. */
@@ -77,7 +77,7 @@ const conflictsFilter: Filter = {
   },
 }
 
-/** Avoids machines where the unit would displace another one, and even more those where it would be displaced (trap 9). */
+/** Penalises a machine where `Replaces=` would evict another unit (1) or this one (2): docs/rules/fleet.md trap 9. */
 const replacesScore: Score = {
   penalty({ policy }, entry, { units }) {
     if (!units.mayReplace(entry) || policy.replacement !== 'replaced-unit-if-it-fits') return 0
@@ -154,8 +154,8 @@ export const conflictVerdict = (entry: UnitEntry, other: UnitEntry): PlacementVe
 })
 
 /**
- * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` (trap 10) only a scheduled
- * unit with a smaller name does, so that engine and agent agree on which of the two leaves.
+ * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` only a scheduled unit with
+ * a smaller name does, so that engine and agent agree on which of the two leaves (docs/rules/fleet.md trap 10).
  */
 export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
   if (policy.conflicts === 'each-its-own') return units.firstConflict(entry)
@@ -175,6 +175,6 @@ export const findMissingMachineOfPeer: Rule<string | undefined> = (model, entry,
   return undefined
 }
 
-/** Whether `MachineID=` names this machine: by its full ID, or by exactly its first 8 characters (trap 32). */
+/** Whether `MachineID=` is this machine's full ID, or exactly its first 8 characters (docs/rules/fleet.md trap 32). */
 export const matchesMachineId = (required: string, id: string): boolean =>
   required === id || required === id.slice(0, 8)

@@ -20,7 +20,7 @@ const reasons = {
 /**
  * The agent's tasks for one round: unloads, loads, one reload if files changed, stops, restarts and starts. Each group
  * is in name order.
- * @param target the result of `targetUnits`; if it is not certain, there are no tasks
+ * @param target the result of `targetUnits`; no tasks are planned if its `isCertain` is false
  * @param current the units that the machine has, in any order
  */
 export function planMachine(
@@ -60,7 +60,7 @@ function planUnit(
     return [{ kind: 'load', unit, reason: reasons.hashDiffers }, ...next.filter(({ kind }) => kind !== 'load')]
   }
   if (current.state === 'inactive') return load
-  // For an unknown target state, fleet only logs an error (trap 7).
+  // For a missing or invalid target state, fleet only logs an error (docs/rules/fleet.md trap 7).
   if (state === 'unclear') return []
   if (state === 'loaded') return current.state === 'loaded' ? [] : [{ kind: 'stop', unit, reason: reasons.launched }]
   if (current.state === 'loaded') return start

@@ -1,4 +1,4 @@
-/** One round as fleet's engine goes through it, in name order. Rules: docs/rules/fleet.md §5.4. */
+/** Plans a single pass over the units in name order, as fleet 1.0's engine does. Rules: docs/rules/fleet.md §5.4. */
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
@@ -54,8 +54,8 @@ function reviewPlace(draft: DraftPlan, entry: UnitEntry): void {
 }
 
 /**
- * fleet's replacement: the other unit goes to the least loaded other machine without a check; with no other machine
- * its target is removed while the model keeps it (trap 9).
+ * `Replaces=` as in fleet 1.0: moves the named unit to the least loaded other machine without checking that it fits.
+ * If there is none, the unit is unscheduled but stays on its machine in the model (docs/rules/fleet.md trap 9).
  */
 function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason: string): void {
   const { model } = draft

@@ -45,8 +45,8 @@ export const scheduleReason = (targetState: string): string =>
 /** The logged reason for moving a unit together with its `MachineOf=` peer. fleet never does that. */
 export const followMachineOfReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
 
-/** Not in fleet, which never removes such a target key (trap 58). */
+/** The logged reason for deleting a global unit's placement. fleet never does that (docs/rules/fleet.md trap 58). */
 export const unscheduleGlobalReason = 'global unit needs no target'
 
-/** Not in fleet, which never removes such a target key (trap 58). */
+/** The logged reason for deleting a missing unit's placement. fleet never does that (docs/rules/fleet.md trap 58). */
 export const unscheduleMissingUnitReason = 'target of a unit that does not exist'

@@ -59,7 +59,7 @@ function moveGroup(draft: DraftPlan, entry: UnitEntry, by: UnitEntry, from: Mach
   return true
 }
 
-/** The unit, followed by its transitive `MachineOf=` followers on the same machine. */
+/** The unit, then the units on its machine that depend on it through `MachineOf=`, directly or transitively. */
 function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly UnitEntry[] {
   const group = new Set([entry])
   for (const member of group) {
@@ -68,7 +68,7 @@ function withFollowers(entry: UnitEntry, { units }: MachineEntry): readonly Unit
   return [...group]
 }
 
-/** The least loaded other machine that fits the whole group, provided that no unit left behind loses a peer. */
+/** The least loaded other machine that fits all these units; none if their move breaks another unit's `MachineOf=`. */
 function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: MachineEntry): MachineEntry | undefined {
   for (const member of group) model.move(member, undefined)
   // Once the replaced unit and its dependents have left `from`, another global unit may fit there and displace a global
@@ -82,7 +82,7 @@ function destinationOf(model: ClusterModel, group: readonly UnitEntry[], from: M
   return to
 }
 
-/** Whether the units fit on the machine in some order in which each finds its peers. Leaves the model unchanged. */
+/** Whether all the units fit on the machine if each is added after its `MachineOf=` peers. Restores the model. */
 function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: MachineEntry): boolean {
   const entered = new Set<UnitEntry>()
   for (let before = -1; before < entered.size && entered.size < group.length; ) {

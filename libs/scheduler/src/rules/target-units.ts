@@ -9,7 +9,7 @@ import { conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
 export type LocalMachine = Machine & {
-  /** `false` if the registry has no key for this machine (trap 1). Its list of units is then unreliable. */
+  /** `false` if the registry lacks this machine, which makes its unit list unreliable (docs/rules/fleet.md trap 1). */
   readonly isRegistered?: boolean | undefined
 }
 
@@ -24,8 +24,8 @@ export type MachineTargetUnits = {
 }
 
 /**
- * The units a machine should have: those scheduled on it, and the global ones whose metadata fits, less those that
- * conflict with units that come first. The agent looks at no other requirement.
+ * The units a machine should have: those scheduled on it, and the global ones whose metadata fits. Of two conflicting
+ * units, the one with lower precedence is refused. The agent checks no other requirement.
  *
  * @throws SchedulerError scheduler/duplicate-unit
  */
@@ -36,7 +36,7 @@ export function targetUnits(
 ): MachineTargetUnits {
   const isUnregistered = machine.isRegistered === false
   if (isUnregistered && policy.unknownOwnMachine === 'keep-units') return { units: [], refused: [], isCertain: false }
-  // fleet reads a directory without the machine's record as a machine with ID "" and no metadata.
+  // If the machine's record is missing from its etcd directory, fleet's agent sees ID "" and no metadata.
   const own = isUnregistered ? { id: '', metadata: {} } : machine
   const { entries: candidates } = buildUnitEntries(
     units.filter((unit) => belongsOn(unit, own)),
@@ -69,13 +69,13 @@ function belongsOn(unit: Unit, own: Machine): boolean {
   return hasMetadata(unit.requirements.metadata, own.metadata)
 }
 
-/** The order of precedence in a conflict: by name in fleet; scheduled before global units with the fix for trap 10. */
+/** Sorts by precedence in a conflict: by name in fleet, else scheduled units first (docs/rules/fleet.md trap 10). */
 function inOrderOfClaim(entries: readonly UnitEntry[], { conflicts }: Policy): readonly UnitEntry[] {
   if (conflicts === 'each-its-own') return entries
   return [...entries.filter(({ isGlobal }) => !isGlobal), ...entries.filter(({ isGlobal }) => isGlobal)]
 }
 
-/** In fleet, an inactive unit still blocks units that conflict with it (traps 8 and 10). */
+/** In fleet, an inactive unit still blocks units that conflict with it (docs/rules/fleet.md traps 8 and 10). */
 const inactiveTakesRoom = ({ isGlobal }: UnitEntry, policy: Policy): boolean =>
   isGlobal ? policy.inactiveGlobals === 'counted' : policy.conflicts === 'each-its-own'
 

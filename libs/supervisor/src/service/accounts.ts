@@ -15,7 +15,7 @@ export type Account = {
   readonly shell?: string | undefined
 }
 
-/** The account of that name or number; undefined when the machine has none. */
+/** Looks up a user or group by name or numeric ID; undefined if it does not exist. */
 export function findAccount(database: Database, nameOrId: string): Account | undefined {
   return readDatabase(database).find(({ name, id }) => name === nameOrId || String(id) === nameOrId)
 }

@@ -53,7 +53,7 @@ export type ProcessSelector = {
 }
 
 /**
- * The processes of a unit, out of those given.
+ * Selects a unit's processes: those in its sessions or with its INVOCATION_ID, and their descendants.
  *
  * A process that left its session, lost its parent and cleared its environment is not found.
  */
@@ -63,7 +63,7 @@ export function selectUnitProcesses(
   invocationOf: (pid: number) => string | undefined = readInvocationId,
 ): readonly ProcessEntry[] {
   const byPid = new Map(processes.map((entry) => [entry.pid, entry]))
-  // A PID is not reused while its session exists. A different start time means that the session is gone.
+  // Linux does not reuse a session leader's PID while the session exists, so a reused PID means that it has ended.
   const sessions = new Set(
     leaders
       .filter(({ pid, startTicks }) => (byPid.get(pid)?.startTicks ?? startTicks) === startTicks)

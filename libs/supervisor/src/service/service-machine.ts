@@ -14,11 +14,11 @@ import {
   subStateToActiveState,
 } from './service-state.ts'
 
-/** `control`: every process that the manager runs beside the main one, such as `ExecStop=`. */
+/** As in systemd, `ExecStart=` runs the `main` process; other commands, such as `ExecStop=`, run a `control` one. */
 export type ProcessRole = 'main' | 'control'
 
 export type ServiceEvent =
-  /** A start job runs. */
+  /** A start of the service was requested. */
   | { readonly type: 'start'; readonly invocationId: string }
   /** `RestartSec=` has elapsed. */
   | { readonly type: 'restart'; readonly invocationId: string }
@@ -27,13 +27,13 @@ export type ServiceEvent =
   | { readonly type: 'stop' }
   | { readonly type: 'reload' }
   | { readonly type: 'spawned'; readonly role: ProcessRole; readonly pid: number }
-  /** Also sent for a command that could not be spawned, with a setup status such as 203. */
+  /** Also sent for a command that could not be spawned, with systemd's status for that, such as 203 (EXEC). */
   | { readonly type: 'exited'; readonly role: ProcessRole; readonly exit: ProcessExit }
   /** The outcome of a `kill` effect. `waits` is true if the signal reached any process. */
   | { readonly type: 'signalled'; readonly waits: boolean }
   /** No process of the unit is left. The caller polls for this in the SIGTERM and SIGKILL states. */
   | { readonly type: 'gone' }
-  /** The deadline has passed. */
+  /** The timeout of the current substate (`deadlineMs`) has expired. */
   | { readonly type: 'tick' }
 
 export type ServiceEffect =
@@ -163,7 +163,7 @@ function enterStartPre(step: Step): Step {
 }
 
 function enterStart(step: Step): Step {
-  // Only a oneshot service that exists for its ExecStop= has no ExecStart=.
+  // A oneshot service may have only an ExecStop= and no ExecStart=.
   if (!has(step, 'ExecStart')) return enterStartPost(step)
   return spawn(enter(step, 'start', step.rules.startTimeoutMs), 'ExecStart')
 }
@@ -271,7 +271,7 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
       // Wait for the ExecStop= process if it is still running.
       return step.state.controlCommand === undefined ? enterSignal(step, 'stop-sigterm', result) : step
     default:
-      // In start-post, reload and stop-post, the exit of the control process causes the next transition.
+      // Only a …-sigterm or …-sigkill substate can end here. The others wait for the control process to exit.
       return leaveSignalIfGone(step, result)
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The processes of one service: does what service-machine.ts asks for, and reports the results. It makes no decisions
- * about the service.
+ * The processes of one service: executes the effects of the state machine in service-machine.ts (spawn, kill, timers)
+ * and feeds the results back to it as events.
  */
 
 import { backoffMs } from '@cluster/prelude'
@@ -62,7 +62,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   let state: ServiceState = initialServiceState
   let leaders: readonly ProcessIdentity[] = []
   let program = ''
-  /** Processes that another supervisor started, by role. */
+  /** The main and control processes that an earlier supervisor spawned. They are not our children, so we poll. */
   const adopted = new Map<ProcessRole, ProcessIdentity>()
   const events: ServiceEvent[] = []
   let isStepping = false
@@ -182,7 +182,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
       ] as const) {
         const identity = leaders.find((leader) => leader.pid === pid)
         if (identity !== undefined && isAlive(identity)) adopted.set(role, identity)
-        // The process exited while no supervisor ran, or was never spawned.
+        // The saved process exited while no supervisor ran, or was never spawned, so its exit status is unknown.
         else if (command !== undefined) send({ type: 'exited', role, exit: { kind: 'unknown' } })
       }
       armDeadline()
@@ -202,7 +202,7 @@ type Tracked = Pick<ServiceProcessesSnapshot, 'state' | 'leaders'>
 const members = ({ state, leaders }: Tracked) =>
   selectUnitProcesses(listProcesses(), { leaders, invocationId: state.invocationId })
 
-/** Signals the processes, and tells whether there were any. */
+/** Sends a signal to the service's processes. Returns whether there is any whose exit must be awaited. */
 function signalService(
   service: Tracked,
   adopted: ReadonlyMap<ProcessRole, ProcessIdentity>,
@@ -215,7 +215,7 @@ function signalService(
   let reached = false
   for (const pid of new Set([...own, ...others])) {
     const exists = signal(pid, number)
-    // A child always produces an exit event, even as a zombie. Any other process counts only if it is still alive.
+    // Wait for our own child even if it is a zombie, as its exit event will follow; for others only if they are alive.
     reached ||= exists && (isOurChild(pid) || readProcess(pid) !== undefined)
     if (hangUp) signal(pid, 1)
     // Send SIGCONT, because a stopped process cannot handle the signal.

@@ -45,12 +45,12 @@ export const serviceStateSchema = v.object({
   result: v.picklist(['success', 'exit-code', 'signal', 'timeout', 'resources', 'start-limit-hit', 'exec-condition']),
   mainPid: optionalNumber,
   controlPid: optionalNumber,
-  /** Set from the `spawn` effect until the process has exited. */
+  /** The `Exec…=` command of the main or control process, from the request to spawn it until it has exited. */
   mainCommand: v.optional(commandSchema),
   controlCommand: v.optional(commandSchema),
   /** How the last main process ended. */
   mainExit: v.optional(exitSchema),
-  /** The command that caused `result`, unless it is the first `ExecStart=`. */
+  /** The `Exec…=` command whose failure set `result`. Absent for the first `ExecStart=`: see `mainExit`. */
   failedCommand: v.optional(v.object({ place: commandSchema, exit: exitSchema })),
   /** The monotonic time at which the current timeout expires, and the state machine must get a `tick` event. */
   deadlineMs: optionalNumber,
@@ -58,7 +58,7 @@ export const serviceStateSchema = v.object({
   upSinceMs: optionalNumber,
   /** A stop was requested, which suppresses `Restart=`. */
   stopAsked: v.boolean(),
-  /** 32 hex digits, new for every start. */
+  /** systemd's InvocationID: 32 hex digits, new for every start. */
   invocationId: v.optional(v.string()),
   startsSince: v.optional(v.object({ sinceMs: v.number(), count: v.number() })),
   /** The number of automatic restarts since the last requested start. */

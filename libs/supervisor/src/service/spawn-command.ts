@@ -28,7 +28,7 @@ export type SpawnRequest = {
   readonly baseEnvironment: Environment
   /** `INVOCATION_ID`, `MAINPID` and the like; the unit cannot replace them. */
   readonly ownEnvironment: Environment
-  /** Opens a stream that leads to the journal, for one child. */
+  /** Opens a file descriptor for one child's stdout or stderr, whose lines go to the unit's log. */
   readonly openJournal: () => number
 }
 
@@ -87,7 +87,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
       child.on('error', () => undefined)
       const { pid } = child
       if (pid === undefined) return failed(spawnExitCodes.exec, `${path} cannot be executed`)
-      // The process may have exited already. Start time 0 matches no other process, and the `exit` event still fires.
+      // If the child has already exited, use start time 0, which matches no live process. `exit` still fires.
       const startTicks = readProcess(pid)?.startTicks ?? 0
       return { kind: 'running', pid, startTicks, command: basename(path), ended }
     } finally {

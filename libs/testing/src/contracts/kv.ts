@@ -617,7 +617,7 @@ const nestedKeys = ['/a', '/a/b', '/a/b/c', '/d', '/d/e', '/f'] as const
 /** These keys share a string prefix but are not below each other. */
 const flatKeys = ['/a', '/a.b', '/a0', '/d/e', '/d/ee', '/f'] as const
 
-/** A random write of the port on one of the keys. */
+/** A random put, delete or deletePrefix on one of the keys. */
 function randomCommand(next: () => number, at: Key, keys: readonly [string, ...string[]]): Command {
   const pick = <T>(...choices: readonly [T, ...T[]]): T => choices[Math.floor(next() * choices.length)] ?? choices[0]
   const key = at + pick(...keys)

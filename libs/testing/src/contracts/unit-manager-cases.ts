@@ -183,7 +183,7 @@ export const contractCases: readonly ContractCase[] = [
     name: 'a failed unit can be unloaded, and is clean when it is loaded again',
     run: (open) =>
       withUnits(open, ['contract-failed.service'], async (units) => {
-        // The fake fails the start on request; real systemd fails it because the command does not exist.
+        // The command does not exist, so the start fails, in the fake as in real systemd.
         const unit = loadableUnit('[Service]\nExecStart=/nonexistent/contract\n')
         await units.load('contract-failed.service', unit)
         await units.reload()

@@ -1,6 +1,6 @@
 /**
  * One suite for every UnitManager: `unitManagerContract({ name, open, runner: { describe, it } })` inside a test file,
- * or the bare `contractCases` where no test runner is.
+ * or the bare `contractCases` where there is no test runner.
  * @packageDocumentation
  */
 import { contractCases, type OpenUnitManager } from './unit-manager-cases.ts'

@@ -131,7 +131,7 @@ export function createFakeMachine(clock: Clock) {
     const { activeState, subState, hasProcess } = startOf(name, definition)
     if (hasProcess) return void change(name, unit, { activeState, subState, mainPid })
     const exit = mainPid === undefined ? undefined : ({ kind: 'exited', status: 0 } as const)
-    // The job stays queued until it observes that the unit has started.
+    // Pass through `activating`, because the start job only finishes when it sees the unit's state change.
     change(name, unit, { activeState: 'activating', subState: 'start' })
     change(name, unit, { activeState, subState, exit, mainPid: undefined })
   }

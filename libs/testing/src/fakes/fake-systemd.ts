@@ -30,7 +30,7 @@ export type FakeSystemd = {
   /** Starts of the unit stay `activating`, their job `running`, until `finishStart`; `crash` fails them. */
   readonly slowStart: (name: string) => void
   readonly finishStart: (name: string) => void
-  /** The main process ends with a failure. `Restart=always` or `on-failure` brings up a new one, with a new invocation. */
+  /** Fails the main process. With `Restart=always` or `on-failure`, a new invocation starts. */
   readonly crash: (name: string, exit?: UnitExit) => void
   /** The unit's main process exits with status 0. */
   readonly finish: (name: string) => void

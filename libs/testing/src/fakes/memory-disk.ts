@@ -19,7 +19,7 @@ export type DiskOperation = {
 export type DiskFault =
   /** The call fails with this errno. A flush that fails loses what it should have flushed, as Linux does. */
   | { readonly kind: 'error'; readonly code: string }
-  /** A write takes only so many bytes. */
+  /** The write accepts at most `bytes` bytes. */
   | { readonly kind: 'short-write'; readonly bytes: number }
   /** A power cut: the change is applied but not flushed, and this call and all later ones fail. */
   | { readonly kind: 'power-cut' }
@@ -32,7 +32,7 @@ export type UnsyncedDirectoryChange = {
 
 /** Chooses which unflushed changes survive a power cut. Each function is called once per change, in order. */
 export type PowerCutSurvivalPolicy = {
-  /** Ranges of the write that reached the disk, relative to it. */
+  /** The byte ranges that reached the disk, as offsets from the start of the write. */
   readonly ofWrite: (write: UnsyncedWrite, number: number) => readonly (readonly [from: number, to: number])[]
   readonly ofName: (change: UnsyncedDirectoryChange, number: number) => boolean
 }
@@ -97,7 +97,7 @@ type NameChange = {
 
 type Image = { readonly names: Map<string, Node>; readonly durableNames: Map<string, Node>; changes: NameChange[] }
 
-/** An empty disk with the directories given (`/` always is). */
+/** An empty disk with `/` and the given directories. */
 export function createMemoryDisk(directories: readonly string[] = []): MemoryDisk {
   const names = new Map<string, Node>()
   for (const path of ['/', ...directories]) names.set(path, newNode('directory'))
@@ -334,7 +334,7 @@ function withWrite(content: Uint8Array, { position, bytes }: Write): Uint8Array 
   return target
 }
 
-/** Moves a name, and with a directory all names in it. A name that is not there (its creation was lost) moves nothing. */
+/** Renames a path and everything below it. Does nothing if the path is missing because a power cut lost it. */
 function moveName(names: Map<string, Node>, from: string, to: string): void {
   const moved = [...names].filter(([name]) => name === from || name.startsWith(`${from}/`))
   for (const [name] of moved) names.delete(name)

@@ -17,7 +17,7 @@ export type FleetNameError = {
   readonly message: string
 }
 
-/** The parts of a name that has a dot. No characters are checked, nothing is unescaped. */
+/** A unit name split as fleet splits it. The parts are neither validated nor unescaped. */
 export type FleetNameParts = {
   readonly fullName: string
   /** Without the type: everything before the last dot. */

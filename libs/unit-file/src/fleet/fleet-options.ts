@@ -19,7 +19,7 @@ export type FleetRequirements = {
   readonly machineOf: readonly string[]
   /** Globs (Go `path.Match`) on names of units that must not be on the same machine. */
   readonly conflicts: readonly string[]
-  /** Globs on names of units that this one pushes to another machine. */
+  /** `Replaces=` globs: matching units on this unit's machine are rescheduled to another machine. */
   readonly replaces: readonly string[]
   /** Key → allowed values; every key must match one of its values. */
   readonly metadata: ReadonlyMap<string, readonly string[]>
@@ -46,12 +46,12 @@ export const fleetKeys = {
 
 export const knownFleetKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
 
-/** Go's `unicode.IsSpace`, which is neither systemd's nor ECMAScript's idea of white space. */
+/** White space as Go's `unicode.IsSpace` defines it, which differs from systemd's definition and from `\s`. */
 const goSpaces = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+/
 
 /**
- * Reads a unit's requirements exactly as fleet 1.0 does, including its traps 33, 35 and 36. Use `readRequirements`
- * unless you need that compatibility.
+ * Reads a unit's requirements exactly as fleet 1.0 does, bugs included (docs/rules/fleet.md traps 33, 35 and 36). Use
+ * `readRequirements` unless you need that compatibility.
  *
  * @param unitName used to expand specifiers; they stay unexpanded if it has no dot
  * @param options all options of the unit; only those in `X-Fleet` are read
@@ -85,9 +85,9 @@ export function rawXFleetValues(options: readonly UnitOption[]): ReadonlyMap<str
 
 /**
  * Rejects the combinations of requirements that fleet rejects on create, with its messages. As in fleet, specifiers are
- * not expanded (trap 37). Peers are checked in file order, whereas fleet's order is random.
+ * not expanded first. `MachineOf=` peers are checked in file order, whereas fleet's order is random.
  *
- * @see docs/rules/fleet.md §2.8
+ * @see docs/rules/fleet.md §2.8 and trap 37
  */
 export function checkFleetOptions(options: readonly UnitOption[]): Result<void, FleetOptionsError> {
   const parsedBack = readAsFleet(renderOptions(options))
@@ -174,7 +174,7 @@ export function buildRequirements(
 /** Whether a value of `Global=` means yes. Only these five words do, in any case. */
 export const isFleetTrue = (value: string): boolean => ['true', 'yes', '1', 'on', 't'].includes(value.toLowerCase())
 
-/** Groups `key=value` items into sorted, unique values per key. Items that are not a pair are dropped (trap 33). */
+/** Groups `key=value` items into sorted, unique values per key. Other items are dropped, as in fleet 1.0. */
 function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly string[]> {
   const values = new Map<string, Set<string>>()
   for (const item of items) {
@@ -184,7 +184,7 @@ function metadataOf(items: readonly string[]): ReadonlyMap<string, readonly stri
   return new Map([...values].map(([key, set]) => [key, [...set].sort(compareBytes)]))
 }
 
-/** `k=v` with exactly one `=` and text on both sides. */
+/** Parses a `MachineMetadata=` item; `undefined` unless it has exactly one `=` with text on both sides. */
 export function parseMetadataPair(item: string): { readonly key: string; readonly value: string } | undefined {
   const [key, value, ...more] = item.split('=')
   return key && value && more.length === 0 ? { key, value } : undefined

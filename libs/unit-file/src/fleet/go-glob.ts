@@ -4,9 +4,9 @@ import { byteStringOfText, codePointAt, sequenceLength } from '../syntax/byte-te
 /**
  * Whether a whole name matches a Go glob.
  *
- * `*` is any run without `/`, `?` one character but `/`, `[a-z]` and `[^a-z]` are classes, `\` takes the next character
- * as it is. Case counts. A malformed pattern (open class, empty class, a `\` at the end) fits nothing.
- * Works on UTF-8 bytes as the original does: after a `*` a match may begin inside a character.
+ * `*` matches any characters except `/`, and `?` one of them. `[a-z]` and `[^a-z]` are classes, and `\` escapes.
+ * Matching is case-sensitive. A malformed pattern (unclosed or empty class, trailing `\`) matches nothing.
+ * Works on UTF-8 bytes as Go does: after a `*` a match may begin inside a character.
  *
  * @see https://pkg.go.dev/path#Match
  */
@@ -27,7 +27,7 @@ export function matchGlob(glob: string, wholeName: string): boolean {
 
 type Chunk = { readonly star: boolean; readonly text: string; readonly end: number }
 
-/** Leading stars, then everything up to the next star that is neither escaped nor in a class. */
+/** The next chunk of a glob: leading `*`s, then the text up to the next `*` that is not escaped or in a class. */
 function nextChunk(pattern: string, start: number): Chunk {
   let from = start
   while (pattern[from] === '*') from++
@@ -53,7 +53,7 @@ function restAfterChunk({ star, text }: Chunk, name: string, isLast: boolean): s
   return undefined
 }
 
-/** Where in `name` the chunk ends that begins at `start`; `undefined`: no match, or the chunk is malformed. */
+/** Matches a chunk against `name` at `start`. Returns the end offset; `undefined` for no match or a malformed chunk. */
 function matchChunk(chunk: string, name: string, start: number): number | undefined {
   let at = start
   for (let index = 0; index < chunk.length; ) {
@@ -79,7 +79,7 @@ function matchChunk(chunk: string, name: string, start: number): number | undefi
   return at
 }
 
-/** Reads the class that begins at `start`; `undefined`: it is malformed. */
+/** Tests the code point `value` against the `[…]` class at `start`; `undefined` if the class is malformed. */
 function matchClass(chunk: string, start: number, value: number): { matches: boolean; end: number } | undefined {
   let index = start + 1
   const negated = chunk[index] === '^'

@@ -235,7 +235,7 @@ function spaceLengthBefore(bytes: string, start: number, end: number): number {
 }
 
 /**
- * Bytes of the non-ASCII white space that starts at `index`, or 0: U+0085, U+00A0, U+1680, U+2000–200A, U+2028,
+ * The byte length of the non-ASCII white space at `index`, or 0: U+0085, U+00A0, U+1680, U+2000–200A, U+2028,
  * U+2029, U+202F, U+205F, U+3000 (Go's `unicode.IsSpace`).
  */
 const wideSpaceLength = (bytes: string, index: number): number =>

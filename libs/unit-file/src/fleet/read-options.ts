@@ -22,7 +22,7 @@ export type UnitParserDialect = 'cluster' | 'fleet'
 
 /**
  * The options of a unit file in file order, repeats and empty values kept. Continued values keep their line ends, as
- * fleet's do. Where systemd and fleet 1.0 agree on the lines of a file, both rules give the same options.
+ * fleet's do. Where systemd and fleet 1.0 agree on the lines of a file, both dialects give the same options.
  *
  * @param text bytes of the file, or its text in which U+DC80…U+DCFF stand for bytes that are not UTF-8
  */

@@ -50,10 +50,10 @@ const unitOf = (name: string, options: readonly UnitOption[], rules?: UnitParser
 /** The size limit of a unit's rendered text. */
 const unitBytesMax = 1_048_576
 
-/** A file of a unit: its own, or a drop-in. */
+/** The path and content of a unit's main file or of one of its drop-ins. */
 export type UnitFileText = { readonly path: string; readonly text: string | Uint8Array }
 
-/** An error that makes the cluster reject a unit, or a warning that it will not be read as it appears. */
+/** An error that makes the cluster reject a unit, or a warning about a line that is probably a mistake. */
 export type UnitProblem = {
   readonly kind: SyntaxProblem['kind'] | RequirementsFinding['kind'] | 'bad-name' | 'too-large'
   /** `error`: the unit is refused. */

@@ -1,6 +1,6 @@
 /**
  * Reads and validates the scheduling requirements in the [X-Fleet] section. Rules: docs/rules/fleet.md §2.5 to §2.8;
- * the `cluster` rules fix traps 33 to 37 of fleet 1.0.
+ * the default `cluster` dialect fixes the bugs of fleet 1.0 that are listed there as traps 33 to 37.
  */
 
 import { valueOr } from '@cluster/prelude'

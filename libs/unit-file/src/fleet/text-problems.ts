@@ -1,7 +1,4 @@
-/**
- * Finds syntax that the cluster rejects, or reads differently than it appears. fleetctl, fleetd and lint share these
- * messages.
- */
+/** Finds syntax errors and likely mistakes in a unit file. fleetctl, fleetd and lint share these messages. */
 
 import { editDistance } from '@cluster/prelude'
 import { isValidUtf8 } from '../syntax/byte-text.ts'

@@ -7,12 +7,12 @@ import { bytesToHex } from '@noble/hashes/utils.js'
 import { encodeText } from '../syntax/byte-text.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 
-/** The hash in 40 lower-case hex digits. */
+/** The unit's content hash: the SHA-1 of its rendered options, as 40 lower-case hex digits. */
 export const hashOptions = (options: readonly UnitOption[]): string =>
   hashRenderedUnit(encodeText(renderOptions(options)))
 
-/** The hash of a unit as it is stored: a text that `renderOptions` has written. */
+/** The same hash as `hashOptions`, computed from a unit's stored text (the output of `renderOptions`). */
 export const hashRenderedUnit = (text: Uint8Array): string => bytesToHex(sha1(text))
 
-/** The form that fleet prints: the first 7 digits. */
+/** Abbreviates a unit hash to its first 7 digits, as fleet prints it. */
 export const shortHash = (hash: string): string => hash.slice(0, 7)

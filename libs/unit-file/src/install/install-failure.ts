@@ -1,7 +1,7 @@
 /** The failures of install operations and their texts, as systemd 252 words them. */
 import { simplifyPath } from '../names/path-text.ts'
 
-/** For each failure, the text of its errno, and the manager's message if it has a specific one. `%s` is the subject. */
+/** For each failure: its errno text, and systemd's own message if it has one. `%s` stands for the unit name or path. */
 const texts = {
   'alias-or-link': ['Too many levels of symbolic links', 'Refusing to operate on alias name or linked unit file: %s'],
   'bad-name': ['Structure needs cleaning', '"%s" is not a valid unit name.'],
@@ -25,7 +25,7 @@ export type InstallFailure = keyof typeof texts
 
 export const errnoText = (failure: InstallFailure): string => texts[failure][0]
 
-/** The manager's message about a unit name or path. */
+/** systemd's error message for a failed `enable`, `link` or `mask`. `subject` is the unit name or path. */
 export function installFailureMessage(failure: InstallFailure, subject: string): string {
   const [errno, message = `File %s: ${errno}`] = texts[failure]
   return message.replace('%s', () => simplifyPath(subject))

@@ -49,7 +49,7 @@ export type InstallRunState = {
   readonly depth: 'contents' | 'places'
   /** systemd's warnings about the symlinks encountered. */
   readonly remarks: string[]
-  /** In order of appearance; grows by aliases' targets and `Also=` while units are read. */
+  /** The units of the operation, by name, in order of discovery. Alias targets and `Also=` units are added later. */
   readonly infos: Map<string, InstallInfo>
 }
 

@@ -46,7 +46,7 @@ export type InstallOptions = {
   readonly lifetime?: 'permanent' | 'runtime' | undefined
 }
 
-/** A symbolic link: `path` leads to `to`. */
+/** A symlink at `path` whose target is `to`. */
 export type UnitLink = { readonly path: string; readonly to: string }
 
 /** The result of an install operation: exit status, symlinks to create and remove, and messages. */
@@ -78,7 +78,7 @@ export type UnitFileState =
 
 /** The exit status and output of `systemctl is-enabled`. */
 export type IsEnabledResult = {
-  /** 0 as soon as one of the units is enabled in some way, static and indirect included. */
+  /** 0 if at least one unit is enabled. As in systemctl, `static`, `alias`, `indirect` and `generated` count too. */
   readonly exit: 0 | 1
   /** One state per name, in order. The list ends at the first name without a unit file. */
   readonly states: readonly UnitFileState[]
@@ -258,7 +258,7 @@ const outcome = ({ links, messages, absentUnits }: Run, exit: 0 | 1): InstallOut
   absentUnits: [...absentUnits],
 })
 
-/** The manager replies with its first error only, and its earlier warnings are lost. */
+/** A failed result. Keeps only systemctl's own messages: on failure, PID 1 returns its first error and no warnings. */
 const refused = (run: Run, ...reasons: readonly string[]): InstallOutcome => ({
   ...outcome(run, 1),
   messages: [...run.messages.slice(0, run.remarksSaid), ...reasons],
@@ -301,7 +301,7 @@ function lookAtServices(run: Run, names: readonly string[]): readonly string[] {
   return []
 }
 
-/** Records a failure. */
+/** Records a failure with systemd's message about `subject`, a unit name or path. */
 const note = (run: Run, failure: InstallFailure, subject: string): Err<'failed'> =>
   fail(run, installFailureMessage(failure, subject))
 

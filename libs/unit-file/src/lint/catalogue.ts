@@ -1,7 +1,7 @@
 /**
  * The catalogue of lint findings, each with its severity and whether `systemd-analyze verify` of systemd 252 reports it
  * too. IDs are never reused. A bad and a good example of each: libs/testing/support/lint-examples.ts. Rules:
- * docs/rules/unit-lint.md. Those from UF114 on concern several units in a cluster.
+ * docs/rules/unit-lint.md. Findings from UF114 on concern several units in a cluster.
  */
 
 /** `error`: refused, ignored or never works. `warning`: likely not what was meant. `info`: style or advice. */

@@ -110,7 +110,7 @@ function wordsFor(
   return { message, remedy: `add MachineOf=${written} in [X-Fleet]`, fix: peerFix(unit, written) }
 }
 
-/** The MachineOf= value with which a template refers to the peer of each instance. */
+/** The `MachineOf=` value that co-locates a template's instance with `unit`; uses `%i` if it is named after `unit`. */
 const peerFor = (unit: string, instance: string): string =>
   unit === instance ? '%i' : unit === `${instance}.service` ? '%i.service' : unit
 

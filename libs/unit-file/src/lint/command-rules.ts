@@ -42,7 +42,7 @@ function* unreadableCommands(file: LintedFile, unit: LintedUnit): Iterable<RuleF
   for (const { block, key, value } of execAssignments(file)) {
     const first = tokenizeExec(block)[0]
     const { findings } = parseExecLine(value, unit.expand)
-    // systemd reports once per word, but each escape gets its own finding and position.
+    // systemd warns once per word with unknown escapes. Lint reports each escape separately, with its position.
     if (findings.some(({ kind }) => kind === 'unknown-escape')) yield* unknownEscapes(block)
     for (const { kind, text } of findings) {
       if (kind === 'unknown-escape') continue
@@ -394,7 +394,7 @@ function* detachedContainers(file: LintedFile, unit: LintedUnit): Iterable<RuleF
 /** Without `After=docker.service`, a shutdown may stop docker first, so that `ExecStop=` fails to stop containers. */
 function* dockerWithoutOrder(unit: LintedUnit): Iterable<RuleFinding> {
   if (dependencyNames(unit, 'After').has('docker.service')) return
-  // docker starts after these units, so the ordering would create a cycle, and systemd would drop one of the jobs.
+  // Skip docker's own units and units ordered before them: `After=docker.service` would create an ordering cycle.
   if ([unit.name, ...dependencyNames(unit, 'Before')].some(isUnitOfDocker)) return
   for (const { block, option, path } of unit.assignments) {
     const client = option.type === 'command' ? tokenizeExec(block).find(isDocker) : undefined

@@ -287,7 +287,7 @@ function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintTarg
   }
 }
 
-/** Whether a unit is among the files, by itself or as an instance of a template. */
+/** Whether `names` contains the unit or, for an instance, its template. */
 export const containsUnit = (name: string, names: ReadonlySet<string>): boolean =>
   names.has(name) || names.has(templateOf(name) ?? name)
 
@@ -320,7 +320,7 @@ function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintTargetF
 export type TriggeredUnit = {
   readonly written: string
   readonly loaded: string
-  /** The assignment that names it; absent if it follows from the trigger's own name. */
+  /** The `Unit=` or `Service=` assignment; absent if the name is derived from that of the socket, timer or path. */
   readonly given?: LintedAssignment
   /** `Accept=yes`: the socket starts one instance per connection. */
   readonly isForEach: boolean

@@ -1,4 +1,4 @@
-/** Names, modes and drop-ins: UF106 to UF110. Rules: docs/rules/unit-files.md §5, §7. */
+/** Lint rules for file names, modes and drop-ins: UF106 to UF110. Rules: docs/rules/unit-files.md §5, §7. */
 
 import { checkUnitName } from '../fleet/read-unit.ts'
 import { parseUnitName, unitTypes } from '../names/unit-name.ts'

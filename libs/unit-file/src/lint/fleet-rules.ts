@@ -161,7 +161,7 @@ function* sidekicks(unit: LintedUnit, _context: LintTargetFacts, set: LintedUnit
   const ordered = dependencyNames(unit, 'After', 'Before')
   const anchor = lastSectionHeader(unit.main, 'Unit')
   for (const { written, loaded, block, path } of peersOf(unit)) {
-    // A timer and its service are not meant to stop together.
+    // Skip peers that are already bound. A timer, socket or path and its service are not meant to stop together.
     if (bound.has(loaded) || !isUnitName(loaded) || isOneTrigger(unit, loaded)) continue
     const lines = [`BindsTo=${written}`, ...(ordered.has(loaded) ? [] : [`After=${written}`])]
     const peer = set.units.find((other) => other.loadedName === loaded)

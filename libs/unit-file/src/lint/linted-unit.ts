@@ -43,9 +43,9 @@ export type LintedUnit = {
   readonly assignments: readonly LintedAssignment[]
   /** The assignments by `Section.Key`. */
   readonly byKey: ReadonlyMap<string, readonly LintedAssignment[]>
-  /** Expands specifiers as for an instance named `i`. Use the result only for comparison, never in a fix. */
+  /** Expands specifiers with placeholder values (a template gets the instance `i`). Never put the result in a fix. */
   readonly expand: SpecifierExpander
-  /** The unit's name, with the instance `i` for a template; absent if the name is invalid. */
+  /** The name under which lint evaluates the unit: `a@.service` becomes `a@i.service`. Absent for an invalid name. */
   readonly loadedName?: string | undefined
 }
 
@@ -77,7 +77,7 @@ export function parseLintedFile({ path, text: given, mode }: LintFile) {
     role: owner === undefined ? ('unit' as const) : ('drop-in' as const),
     /** The last part of the path. */
     fileName: baseName(path),
-    /** The directory without its `.d` for a drop-in, the file's name for a unit. */
+    /** The unit that the file belongs to: the file's name or, for a drop-in, its directory's name without `.d`. */
     unitName,
     /** The file is in one of systemd's own directories, so it is a host unit, not a cluster unit. */
     isInstalled: machineFolder.test(path),

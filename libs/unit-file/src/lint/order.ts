@@ -31,7 +31,7 @@ function edgesOf(unit: LintedUnit): readonly OrderEdge[] {
 /** Bounds the graph search. */
 const stepsMax = 10_000
 
-/** Whether `unit` is transitively ordered after `other` or requires it, so that `other` must not wait for it. */
+/** Whether `unit` transitively starts after or requires `other`. Also true if the search exceeds `stepsMax`. */
 export function dependsOn(set: LintedUnitSet, unit: string, other: string): boolean {
   const units = getOrCreate(unitsByName, set, () => new Map(set.units.map((each) => [each.loadedName, each])))
   const seen = new Set([unit])

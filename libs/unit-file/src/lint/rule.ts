@@ -2,7 +2,7 @@
 import type { CrossUnitFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import type { LintedFile, LintedUnit } from './linted-unit.ts'
 
-/** All units among the files. */
+/** All units and files of one lint run, for rules that check across units. */
 export type LintedUnitSet = {
   readonly units: readonly LintedUnit[]
   readonly files: readonly LintedFile[]

@@ -247,7 +247,7 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
       findSpecifiers(block.value).some(({ letter }) => 'iIfnNjJ'.includes(letter)) &&
       counts(block),
   )
-  // A socket passes each connection to an instance whose name does not matter.
+  // A per-connection service (`Accept=yes` socket) must be a template, but has no need for `%i`.
   const isPerConnection = /^(?:socket|fd)$/.test(effectiveValue(unit, 'Service', 'StandardInput') ?? '')
   if (!usesInstance && !isPerConnection) {
     yield {

@@ -7,7 +7,7 @@ export type SpecifierMatch = {
   readonly from: number
 }
 
-/** The specifiers of a text, known or not; `%%` is not one, nor is a `%` before anything but a letter or digit. */
+/** Finds all specifiers in a text, known or not: each `%` followed by a letter or digit. `%%` is skipped. */
 export function findSpecifiers(text: string): readonly SpecifierMatch[] {
   const found: SpecifierMatch[] = []
   for (let at = text.indexOf('%'); at !== -1 && at + 1 < text.length; at = text.indexOf('%', at + 2)) {

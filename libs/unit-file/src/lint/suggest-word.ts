@@ -1,7 +1,7 @@
 /** "Did you mean" suggestions: the known word with the smallest edit distance, if it is close enough and unique. */
 import { editDistance } from '@cluster/prelude'
 
-/** The known word that `text` is probably a typo of: within one or two edits, or differing only at its end. */
+/** The known word that `text` is probably a typo of: within 1 to 3 edits (by length), or starting with `text`. */
 export function suggestWord(text: string, known: Iterable<string>): string | undefined {
   const lower = text.toLowerCase()
   const limit = text.length < 4 ? 1 : text.length < 8 ? 2 : 3

@@ -18,10 +18,10 @@ import { allowedValuesForKey, capabilityNames } from './value-words.ts'
 /** The lint IDs of value errors that are reported the same way for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueErrorKind, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }
 
-/** The finding for an invalid value of each type. The default is UF025. */
+/** The lint ID for an invalid value of this type. The default is UF025 (unknown enum value). */
 const idOfType = (type: OptionType): LintId => idsByType.find(([types]) => types.test(type))?.[1] ?? 'UF025'
 
-/** Patterns over the names in `OptionType`. The first match counts. */
+/** Maps `OptionType` names, by pattern, to the lint ID for an invalid value. The first match wins. */
 const idsByType: readonly (readonly [types: RegExp, id: LintId])[] = [
   [/^boolean$/, 'UF021'],
   [/time span|^timer trigger$/, 'UF022'],

@@ -19,7 +19,7 @@ const mustBeEscaped = /^\.|[^A-Za-z0-9:_.]/g
 
 /**
  * Unescapes a part of a unit name: `-` becomes `/`, `\xhh` its byte (bytes that are not UTF-8 become
- * U+DC80…U+DCFF, as everywhere here). A zero byte ends the text, as it does in systemd.
+ * U+DC80…U+DCFF; see byte-text.ts). A zero byte ends the text, as it does in systemd.
  */
 export function unescapeName(escaped: string): Result<string, EscapeError> {
   if (/\\(?!x[0-9a-fA-F]{2})/.test(escaped)) {
@@ -68,7 +68,7 @@ export function unescapePath(escaped: string): Result<string, EscapeError> {
 export const escapeBusLabel = (text: string): string =>
   byteStringOfText(text).replace(/^\d|[^A-Za-z0-9]/g, (byte) => hexEscape(byte).replace('\\x', '_')) || '_'
 
-/** `escapeName` as go-systemd does it: bytes below 16 get one digit only. */
+/** `escapeName` as go-systemd does it: a byte below 16 is escaped with one hex digit (`\xa`) instead of two. */
 export const goEscapeName = (text: string): string =>
   escapeBytes(text, mustBeEscaped, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`)
 

@@ -19,7 +19,7 @@ export function hashedName(name: string): string {
   return `${new TextDecoder().decode(bytes.subarray(0, length))}_${littleEndianHex(sipHash(bytes))}${type}`
 }
 
-/** Whether a plain name has the form of `hashedName`, so that no path can be read from it. */
+/** Whether a unit name looks like a result of `hashedName`. The original path cannot be recovered from such a name. */
 export const isHashedName = (name: string): boolean => /._[0-9a-f]{16}\.[a-z]+$/s.test(name) && !name.includes('@')
 
 const littleEndianHex = (value: bigint): string =>

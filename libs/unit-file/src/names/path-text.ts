@@ -4,10 +4,7 @@ import { byteLength } from '../syntax/byte-text.ts'
 const componentBytesMax = 255
 const pathBytesMax = 4095
 
-/**
- * The path without doubled and trailing slashes and without `.` parts; `..` stays. A relative path of which nothing
- * is left is `.`.
- */
+/** Removes repeated and trailing slashes and `.` components, but keeps `..`. A path such as `./` becomes `.`. */
 export function simplifyPath(path: string): string {
   if (path === '') return ''
   const parts = path.split('/').filter((part) => part !== '' && part !== '.')

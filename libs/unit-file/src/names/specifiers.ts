@@ -82,7 +82,7 @@ export type SpecifierError = {
 export const expandSpecifiers = (unitName: string, text: string, context: SpecifierContext): Expansion =>
   expand(unitName, text, (specifier, unit) => lookUp(specifier, unit, context))
 
-/** Specifiers that `enable` expands in `[Install]`: those of the name and of the machine, none of paths. */
+/** The specifiers that `systemctl enable` expands in `[Install]`: unit name, host and user, but no paths. */
 const installSpecifiers = /[ijnNpaAbBHlqmMovwWgGuU]/
 
 /** `expandSpecifiers` as `systemctl enable` does it in `[Install]`, where only some of them are known. */
@@ -177,7 +177,7 @@ const values: Readonly<Record<string, (machine: SpecifierContext, unit: UnitName
 }
 
 /**
- * The part of the prefix after its last dash. Empty if the prefix ends in a dash, also for `%J`, on which systemd 252
- * aborts (trap 26).
+ * The value of `%j`: the unit name's prefix after its last dash. Empty if the prefix ends in a dash. systemd 252
+ * crashes on `%J` in that case (docs/rules/unit-files.md trap 26); here it is empty too.
  */
 const lastComponent = ({ prefix }: UnitNameParts): string => prefix.slice(prefix.lastIndexOf('-') + 1)

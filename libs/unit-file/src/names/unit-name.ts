@@ -7,7 +7,7 @@ import { type EscapeError, escapeBytes, escapePath, unescapePath } from './escap
 import { hashedName, isHashedName } from './hashed-name.ts'
 import { simplifyPath } from './path-text.ts'
 
-/** A complete valid unit name; templates too. */
+/** A valid unit name with its type suffix, such as `web.service` or the template `web@.service`. */
 export type UnitName = Brand<string, 'UnitName'>
 
 /** The types that systemd 252 knows. */
@@ -113,11 +113,11 @@ export function parentSliceOf(name: string): string | undefined {
   return `${parts.stem.replace(/-?[^-]+$/, '') || '-'}.slice`
 }
 
-/** Whether a slice has no empty parts: neither a leading, a trailing nor a doubled dash. The root `-.slice` is one. */
+/** Whether this is a valid slice name: the root `-.slice`, or one without a leading, trailing or doubled dash. */
 export const isSliceName = ({ type, kind, stem }: UnitNameParts): boolean =>
   type === 'slice' && kind === 'plain' && (stem === '-' || stem.split('-').every((part) => part !== ''))
 
-/** Whether the command takes patterns, as `stop` and `status` do, or names only, as `enable` and `start` of new units. */
+/** `globs`: whether the systemctl command accepts glob patterns (`stop`, `status`) or only unit names (`enable`). */
 export type MangleOptions = { readonly globs?: 'allowed' | 'refused' }
 
 /**
@@ -151,7 +151,7 @@ const isValidGlob = (text: string): boolean => isGlob(text) && text.search(forbi
 /**
  * The messages that systemctl prints when it mangles a name.
  *
- * @param operation as in “to enable”
+ * @param operation the words that the message uses for the command, such as `to enable`
  */
 export function mangleWarnings(text: string, operation: string): readonly string[] {
   if (text === '' || isUnitName(text)) return []
@@ -172,7 +172,7 @@ function nameOfPath(path: string): string | undefined {
 }
 
 /**
- * Instantiates a template: `a@.service` and `b` give `a@b.service`. Undefined if `template` is not a template, or if the
+ * Instantiates a template: `a@.service` and `b` give `a@b.service`. Undefined if `template` is not a template or the
  * result is not a valid instance name.
  *
  * @param instance already escaped, see `escapeName`
@@ -183,11 +183,11 @@ export function instantiate(template: string, instance: string): UnitName | unde
   return unitNameParts(`${parts.prefix}@${instance}.${parts.type}`)?.name
 }
 
-/** Instantiates `template` with the instance of `name`. Returns it unchanged if it is no template or `name` no instance. */
+/** `a@.service` and `b@x.service` give `a@x.service`. Returns `template` unchanged if it cannot be instantiated. */
 export const withInstanceFrom = (template: string, name: string): string =>
   instantiate(template, unitNameParts(name)?.instance ?? '') ?? template
 
-/** The template of an instance's or a template's name. */
+/** The template name: `a@.service` for both `a@b.service` and `a@.service`. Undefined for a plain or invalid name. */
 export function templateOf(name: string): UnitName | undefined {
   const parts = unitNameParts(name)
   if (parts === undefined || parts.kind === 'plain') return undefined

@@ -14,7 +14,7 @@ const surrogate = /[\ud800-\udfff]/
 /** Whether every character is ASCII, so that characters and bytes are the same thing. */
 export const isAscii = (text: string): boolean => !nonAscii.test(text)
 
-/** The text of bytes; bytes that are not UTF-8 become U+DC80…U+DCFF. A byte order mark stays. */
+/** Decodes UTF-8 losslessly: invalid bytes become the lone surrogates U+DC80…U+DCFF. A byte order mark is kept. */
 export function decodeBytes(bytes: Uint8Array): string {
   try {
     return strictDecoder.decode(bytes)
@@ -23,7 +23,7 @@ export function decodeBytes(bytes: Uint8Array): string {
   }
 }
 
-/** The bytes of a text: U+DC80…U+DCFF standing alone give back their byte, any other lone surrogate gives U+FFFD. */
+/** The inverse of `decodeBytes`. Lone surrogates U+DC80…U+DCFF become their raw bytes; any other becomes U+FFFD. */
 export function encodeText(text: string): Uint8Array {
   if (!surrogate.test(text)) return encoder.encode(text)
   const bytes = new Uint8Array(text.length * 3)
@@ -44,13 +44,13 @@ export const byteStringOfText = (text: string): ByteString =>
 export const byteStringOfBytes = (bytes: Uint8Array): ByteString =>
   portableLatin1Codec.latin1Slice(bytes, 0, bytes.length)
 
-/** Order of two texts by their bytes, which is not the order of UTF-16. */
+/** Compares two strings by their UTF-8 bytes, like `strcmp`. JavaScript's UTF-16 order can differ from that. */
 export function compareBytes(one: string, other: string): number {
   const [a, b] = [byteStringOfText(one), byteStringOfText(other)]
   return a === b ? 0 : a < b ? -1 : 1
 }
 
-/** The text of a byte string, without loss. */
+/** Decodes a byte string (one character per byte) as UTF-8. Invalid bytes become U+DC80…U+DCFF. */
 export const textOfByteString = (byteString: ByteString): string =>
   isAscii(byteString) ? byteString : decodeByteString(byteString, (byte) => String.fromCharCode(0xdc00 + byte))
 
@@ -58,7 +58,7 @@ export const textOfByteString = (byteString: ByteString): string =>
 export const decodeByteStringLossy = (byteString: ByteString): string =>
   isAscii(byteString) ? byteString : decodeByteString(byteString, () => '\ufffd')
 
-/** The characters that systemd's `utf8_is_valid` rejects: bytes that are not UTF-8, surrogates, the 66 non-characters. */
+/** The characters that systemd's `utf8_is_valid` rejects: non-UTF-8 bytes, surrogates, the 66 non-characters. */
 const uncleanCharacters = /\p{Cs}|\p{Noncharacter_Code_Point}/u
 
 /** Whether systemd accepts the text as valid UTF-8. */
@@ -73,7 +73,7 @@ export const toPrintable = (text: string): string =>
     '\ufffd'.repeat(character >= '\udc80' && character <= '\udcff' ? 1 : byteLength(character)),
   )
 
-/** How many bytes a text has. */
+/** The length of a text in UTF-8 bytes. */
 export const byteLength = (text: string): number => (isAscii(text) ? text.length : encodeText(text).length)
 
 function decodeByteString(byteString: ByteString, ofInvalid: (byte: number) => string): string {
@@ -91,7 +91,7 @@ function decodeByteString(byteString: ByteString, ofInvalid: (byte: number) => s
   return text
 }
 
-/** Bytes of the valid UTF-8 sequence that starts at `index`: 1…4, or 0 if there is none. */
+/** The length in bytes of the valid UTF-8 sequence that starts at `index`: 1…4, or 0 if there is none. */
 export const sequenceLength = (byteString: ByteString, index: number): number =>
   byteString.charCodeAt(index) < 0x80 ? 1 : utf8SequenceLength(byteString, index)
 

@@ -120,9 +120,7 @@ type Change = (block: UnitFileBlock, hasMark: boolean) => string
 
 const byteOrderMark = '\ufeff'
 
-/**
- * Keep the byte order mark on an empty line: systemd strips only the first one, and would otherwise strip a later one.
- */
+/** Removes a block. Its byte order mark is kept on an empty line, or systemd would strip the next one in the file. */
 const removed: Change = (block, hasMark) => (hasMark ? `${byteOrderMark}${block.lines[0]?.end || '\n'}` : '')
 
 const replaced =

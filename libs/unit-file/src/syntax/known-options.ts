@@ -1,10 +1,10 @@
 /**
- * Every key that systemd 252 knows, by section: type of value, how it is split, whether it adds up, what an empty value
- * does, whether specifiers are expanded. Rules: docs/rules/unit-files.md §1.4, §3.3.
+ * Every key that systemd 252 knows, by section: type of value, how it is split, whether it is a list, what an empty
+ * value does, whether specifiers are expanded. Rules: docs/rules/unit-files.md §1.4, §3.3.
  */
 import { wordList } from './words.ts'
 
-/** How a value becomes words (docs/rules/unit-files.md §3.1); absent: one value without words, or not known. */
+/** How systemd splits a key's value into words, and treats quotes and escapes (docs/rules/unit-files.md §3.1). */
 export type ValueSplitMode =
   | 'line'
   | 'line, escaped'
@@ -420,7 +420,7 @@ const removedKeys = {
   [cgroupSections]: 'NetClass',
 }
 
-/** The settings in a table of sections and keys, each as `Section.Key`. */
+/** Every `Section.Key` combination of two space-separated lists, one of sections and one of keys. */
 export const sectionQualifiedKeys = (sections: string, keys: string): readonly string[] =>
   wordList(sections).flatMap((section) => wordList(keys).map((key) => `${section}.${key}`))
 

@@ -4,7 +4,7 @@
  */
 import { byteLength, decodeBytes } from './byte-text.ts'
 
-/** A line and the characters that end it: any of LF, CR, NUL and their pairs; `''` for a last line without an end. */
+/** A line and its terminator: LF, CR, NUL or a combination such as CRLF; `''` for an unterminated last line. */
 export type PhysicalLine = { readonly text: string; readonly end: string }
 
 /** Line and column, both from 1; columns count UTF-16 units of the physical line. */
@@ -61,7 +61,7 @@ export type UnitFileBlock =
 /** A unit file as written. `renderUnitFile(parseUnitFile(text))` is `text`. */
 export type UnitFile = { readonly blocks: readonly UnitFileBlock[] }
 
-/** systemd's `LONG_LINE_MAX`: a physical line must be shorter, a joined one not longer. */
+/** systemd's `LONG_LINE_MAX`. A physical line must be shorter than this; joined continuation lines may equal it. */
 export const longLineBytesMax = 1_048_576
 const byteOrderMark = '\ufeff'
 
@@ -109,10 +109,7 @@ export function renderUnitFile(file: UnitFile): string {
   return text
 }
 
-/**
- * Splits at LF, CR and NUL like systemd's `read_line`: different adjacent terminators form one ending, which a NUL
- * closes.
- */
+/** Splits at LF, CR and NUL like systemd's `read_line`. CRLF and LFCR are one ending, which may include a final NUL. */
 export function splitLines(text: string): readonly PhysicalLine[] {
   // Fast path: nearly all files use only LF, and searching for one character is much faster than testing each.
   return text.includes('\r') || text.includes('\0') ? splitAtAnyEnd(text) : splitAtLineFeeds(text)
@@ -139,7 +136,7 @@ const anyLine = /(?!$)([^\n\r\0]*)((?:\n\r?|\r\n?)?\0?)/g
 
 const isSpace = (code: number): boolean => code === 0x20 || code === 0x09 || code === 0x0a || code === 0x0d
 
-/** systemd's `strstrip`: exactly space, tab, LF and CR. */
+/** Trims spaces, tabs, LF and CR, but no other white space, like systemd's `strstrip`. */
 export const stripWhitespace = (text: string): string => stripPart(text, 0, text.length)
 
 function stripPart(text: string, from: number, to: number): string {

@@ -8,8 +8,8 @@ export type UnitOption = {
 }
 
 /**
- * The text of options: grouped by section in order of first appearance, one empty line between sections, nothing for
- * no options. Values are written as they are, so a value that ends in a backslash does not read back.
+ * Renders options as a unit file: grouped by section in order of first appearance, with an empty line between
+ * sections. Values are not escaped, so a value that ends in a backslash does not round-trip.
  */
 export function renderOptions(options: readonly UnitOption[]): string {
   const texts = new Map<string, string>()

@@ -49,7 +49,7 @@ export type WordError = { readonly kind: 'open-quote' | 'trailing-backslash' | '
 /** Splits a white-space-separated list, for tables written as one string. */
 export const wordList = (text: string): readonly string[] => text.split(/\s+/).filter((word) => word !== '')
 
-/** The words of a table that is written as one string, as a set. */
+/** Like `wordList`, but returns a set. */
 export const wordSet = (text: string): ReadonlySet<string> => new Set(wordList(text))
 
 const blanks = ' \t\n\r'
@@ -115,7 +115,7 @@ export function splitWords(text: string, syntax: WordSyntax): Result<readonly st
   return error === undefined ? ok(words) : err(error)
 }
 
-/** The words up to the end or the first error. Most keys keep the words before it. */
+/** Splits a text into words, stopping at the first syntax error. For most keys, systemd keeps the words before it. */
 export function wordsUntilError(
   text: string,
   syntax: WordSyntax,

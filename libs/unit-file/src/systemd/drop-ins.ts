@@ -1,4 +1,4 @@
-/** Which drop-ins and `.wants/` links belong to a unit, and in which order? docs/rules/unit-files.md §7.3, §7.4. */
+/** Finds a unit's drop-ins and `.wants/` symlinks, in systemd's order. docs/rules/unit-files.md §7.3, §7.4. */
 
 import { baseName } from '../names/path-text.ts'
 import { instantiate, parseUnitName, templateOf, unitNameParts, unitTypes } from '../names/unit-name.ts'
@@ -113,7 +113,7 @@ const cutPrefix = (prefix: string): string | undefined => /^(.+-)[^-]*.$/.exec(p
 const backupSuffixes =
   /\.(rpmnew|rpmsave|rpmorig|dpkg-(old|new|tmp|dist|bak|backup|remove)|ucf-(new|old|dist)|swp|bak|old|new)$/
 
-/** Hidden files and the leftovers of editors and package managers. */
+/** Whether systemd skips this file name: hidden files, and backups made by editors and package managers. */
 export const isIgnoredFile = (name: string): boolean =>
   name.startsWith('.') ||
   name.endsWith('~') ||

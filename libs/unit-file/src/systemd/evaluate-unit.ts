@@ -50,7 +50,7 @@ export type UnitEvaluation = {
   /** Why the unit is refused although each setting is valid by itself. */
   readonly refusal?: BadUnitSettingKind | undefined
   readonly messages: readonly UnitMessage[]
-  /** If absent, systemd shows the unit's name. */
+  /** The effective `Description=`. If absent, systemd shows the unit's name. */
   readonly description?: string
   readonly documentation: readonly string[]
   readonly conditions: readonly UnitCondition[]
@@ -60,7 +60,7 @@ export type UnitEvaluation = {
   readonly environmentFiles: readonly UnitEnvironmentFile[]
   /** Key (`ExecStart` …) → commands in order. */
   readonly commands: ReadonlyMap<string, readonly ExecCommand[]>
-  /** Key (`Wants` …, obsolete spellings replaced) → names in the order given, each once; implicit ones are not in it. */
+  /** Explicit dependencies: key (such as `Wants`, with obsolete spellings replaced) → unique unit names in order. */
   readonly dependencies: ReadonlyMap<string, readonly string[]>
   /** The effective value of every key that is set, by `Section.Key`: one entry, or the words of a list. */
   readonly settings: ReadonlyMap<string, readonly string[]>
@@ -108,7 +108,7 @@ export type UnitSources = {
   readonly unitName: string
   /** The unit's names. A dependency on one of them is dropped as a self-dependency. */
   readonly aliases?: readonly string[] | undefined
-  /** Absent for units that exist without a file, as slices do. Empty: masked, drop-ins are read all the same. */
+  /** The main unit file; absent for units that need none, such as slices. If it is empty, the unit is masked. */
   readonly main?: SystemdFile | undefined
   /** The name for specifiers in the main file, if the unit was requested by an alias instead of `unitName`. */
   readonly mainName?: string | undefined
@@ -132,7 +132,7 @@ export function evaluateUnitSources(sources: UnitSources): UnitEvaluation {
   const isMasked = main?.text.length === 0
 
   const stop = main && state.read(main, parts.value, (word: string) => expandSpecifiers(mainName, word, specifiers))
-  // A unit that represents a path gets that path as its description as soon as its file is opened.
+  // Even if parsing was aborted, a mount or swap unit gets its path as the default description, as in systemd.
   if (stop !== undefined && parts.value.type !== 'slice')
     state.describe(defaultDescription(parts.value, state.settings))
   if (stop === 'bad-setting') {

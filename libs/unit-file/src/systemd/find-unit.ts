@@ -1,6 +1,4 @@
-/**
- * Which file is a unit's main file, and which names does the unit go by? docs/rules/unit-files.md §5 (aliases), §7.2.
- */
+/** Finds a unit's main file and its aliases on the search path. docs/rules/unit-files.md §5 (aliases), §7.2. */
 
 import { err, getOrCreate, ok, type Result } from '@cluster/prelude'
 import { baseName } from '../names/path-text.ts'
@@ -86,14 +84,14 @@ export function classifyUnitSymlink(
   return { kind: 'refused', reason: refusal.kind, ...(refusal.kind !== 'circle' && { message: refusal.message }) }
 }
 
-/** `circle`: an alias of itself. `bad-name`: the name cannot be an alias. `mismatch`: not of that unit. */
+/** Why an alias is rejected. `circle`: it names itself. `bad-name`: not allowed. `mismatch`: incompatible target. */
 export type InvalidAliasReason = {
   readonly kind: 'circle' | 'bad-name' | 'mismatch'
   /** systemd's message. */
   readonly message: string
 }
 
-/** Why `name` cannot be an alias of `target`. */
+/** Returns the reason why `name` cannot be an alias of `target`, or undefined if it can. */
 export function validateAlias(name: string, target: string): InvalidAliasReason | undefined {
   const badName = (message: string): InvalidAliasReason => ({ kind: 'bad-name', message: `${name}: ${message}` })
   const mismatch = (message: string): InvalidAliasReason => ({ kind: 'mismatch', message: `${name}${message}` })
@@ -153,7 +151,7 @@ export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts)
   const known = new Set([unit.name, file, ...ownAliases])
   for (const alias of aliases.get(file) ?? []) {
     const name = withInstanceFrom(alias, unit.name)
-    // An instance with a file of its own is not an alias, though its template is one.
+    // An instance of an aliased template counts as an alias only if it has no unit file of its own.
     const other = name === alias ? undefined : lookUp(targets, name)
     if (!other?.ok || baseName(other.value) === file) known.add(name)
   }

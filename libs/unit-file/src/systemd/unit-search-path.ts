@@ -1,4 +1,4 @@
-/** Where systemd looks for unit files, highest first. docs/rules/unit-files.md §7.1. */
+/** Where systemd looks for unit files, highest priority first. docs/rules/unit-files.md §7.1. */
 
 /** The unit directories of one service manager, and their roles for `enable` and `is-enabled`. */
 export type UnitSearchPath = {

@@ -21,7 +21,7 @@ function isIpv6(text: string): boolean {
   return plain.every((group) => /^[\da-fA-F]{1,4}$/.test(group)) && (halves.length === 2 ? count < 8 : count === 8)
 }
 
-/** Whether a text is an address, with or without `/` and the length of its prefix. */
+/** Whether a text is an IPv4 or IPv6 address with an optional CIDR prefix length. */
 export function isAddressPrefix(text: string): boolean {
   const [address = '', length, ...more] = text.split('/')
   if (more.length > 0) return false

@@ -57,7 +57,7 @@ function isTime(text: string): boolean {
   return isChain(hour, hours) && isChain(minute, minutes) && isChain(whole, seconds)
 }
 
-/** Values, ranges and steps between bounds: `*`, `1,5`, `1..5`, `0/15`. */
+/** Whether a date or time field is a valid list of values, ranges and steps: `*`, `1,5`, `1..5`, `0/15`. */
 function isChain(text: string, { min, max }: Bounds): boolean {
   return text.split(',').every((link) => {
     const found = /^(?:\*|(\d+)(?:\.\.(\d+))?)(?:\/(\d+))?$/.exec(link)

@@ -16,11 +16,11 @@ export const isContainerClient = (program: string): boolean => /^(?:\S*\/)?(?:do
 const flagsWithoutValue =
   /^--?(?:rm|detach|interactive|tty|init|privileged|read-only|no-healthcheck|sig-proxy|replace|quiet|oom-kill-disable|publish-all|tls-verify|rmi|rootfs|env-host|http-proxy|no-hosts|no-hostname|passwd|read-only-tmpfs|unsetenv-all|disable-content-trust|use-api-socket)$|^-[ditPq]+$/
 
-/** How many of the words behind `run` are options and their values; the next one is the image. */
+/** Counts the options and option values at the start of the arguments of `docker run`. The image follows them. */
 export function countArgsBeforeImage(words: readonly string[]): number {
   let count = 0
   for (let word = words[0]; word?.startsWith('-'); word = words[count]) {
-    // "-p80:80" has its value inside; "-name" is how docker's first versions wrote "--name".
+    // "-p80:80" includes its value, but "-name" does not: it is early docker's spelling of "--name".
     const hasValueInside = word.includes('=') || /^-[a-z](?![a-z-]+$)./.test(word)
     count += hasValueInside || flagsWithoutValue.test(word) ? 1 : 2
   }

@@ -39,7 +39,7 @@ export function parseEnvAssignments(assignments: Iterable<string>): Environment 
   return environment
 }
 
-/** The variables of several sources; later ones win. */
+/** Merges sets of environment variables; later ones win. */
 export function mergeEnvironments(...environments: readonly Environment[]): Environment {
   return new Map(environments.flatMap((environment) => [...environment]))
 }
@@ -49,8 +49,8 @@ export const commandArguments = (command: ExecCommand, environment: Environment)
   command.flags.includes('no-env-expand') ? command.argv : expandArguments(command.argv, environment)
 
 /**
- * Arguments with variables put in, once: `$NAME` as a whole word is split into words, `${NAME}` anywhere is put in as it
- * is, `$$` is `$`; an unset variable is nothing.
+ * Expands environment variables in arguments, not recursively. A whole-word `$NAME` is split into words, `${NAME}` is
+ * substituted without splitting, and `$$` becomes `$`. An unset variable is empty.
  */
 export function expandArguments(argv: readonly string[], environment: Environment): readonly string[] {
   return argv.flatMap((word) => {
@@ -79,7 +79,7 @@ export function parseEnvironmentFile(file: string | Uint8Array): EnvironmentFile
 }
 
 // The grammar of an environment file. A quote that is still open at the end of the file counts as closed.
-/** The rest of a line, which a backslash continues. */
+/** Matches the rest of a line, including backslash continuation lines. */
 const restOfLine = String.raw`(?:[^\\\r\n]+|\\.?)*`
 const quotedPart = String.raw`[ \t]*(?:'([^']*)'?|"((?:[^"\\]+|\\.?)*)"?)`
 /** A comment, or a key with an optional value: any number of quoted parts, then an unquoted one. */

@@ -29,9 +29,9 @@ export type ExecLine = {
 type Prefixes = { readonly flags: readonly ExecFlag[]; readonly ownArgv0: boolean; readonly path: string }
 
 /**
- * The commands of one non-empty value.
+ * Parses a non-empty `Exec…=` value into its `;`-separated commands.
  *
- * @param expand called once for each word, after quotes and escapes are undone; a word never splits again
+ * @param expand expands specifiers in each word after unquoting and unescaping; the result is not split again
  */
 export function parseExecLine(value: string, expand: SpecifierExpander): ExecLine {
   const parsed: Parsed = { commands: [], findings: [], fatal: false }

@@ -18,7 +18,7 @@ const obsoleteDependencies: Readonly<Record<string, string>> = {
   RequisiteOverridable: 'Requisite',
 }
 
-/** systemd-oomd watches services, scopes and slices only. */
+/** Whether this is a `ManagedOOM…=` key in a unit type that systemd-oomd does not watch: socket, mount or swap. */
 export const isUnsupportedKey = (section: string, key: string): boolean =>
   /^ManagedOOM(?:Swap|MemoryPressure)/.test(key) && /^(?:Socket|Mount|Swap)$/.test(section)
 

@@ -73,7 +73,7 @@ const booleanEnumerations = new Set(['BindIPv6Only', 'Timestamping'])
 /** The allowed values of an enumerated key; undefined for other keys. */
 export const enumValuesForKey = (key: string): readonly string[] | undefined => enumerations[key]?.[1].split(/\s+/)
 
-/** One of the words that the key takes. */
+/** Parses the value of an enumerated key: one of its keywords or, for some keys, a number or a boolean. */
 const enumeration: ValueParser = ({ key, value, option }) => {
   const known = enumerations[key]
   if (known === undefined) return acceptedValue(value)

@@ -35,7 +35,7 @@ const pidFile = withExpandedSpecifiers((text, { key }) => {
 
 const pathList = createWordListParser(quotedWordSyntax, (word, { key }) => checkAbsolutePath(key, word))
 
-/** Checks a path after the prefixes `-` (need not exist) and `+` (below the root directory), as far as allowed. */
+/** Checks an absolute path that may start with `prefixes`: `-` (may be missing), `+` (inside `RootDirectory=`). */
 function checkPrefixedPath(prefixes: RegExp, key: string, text: string): TextOrFinding {
   const prefix = prefixes.exec(text)?.[0] ?? ''
   const path = checkAbsolutePath(key, text.slice(prefix.length))

@@ -47,7 +47,7 @@ function parseLimit(key: string, text: string): bigint | number | undefined {
 
 const cpusMax = 8192
 
-/** UINT32_MAX. systemd's unsigned arithmetic wraps the next number to 0, which is in range. */
+/** UINT32_MAX. systemd accepts it as the end of a CPU range, because its `end + 1` overflows to 0. */
 const wrapsAround = 4_294_967_295
 
 /** A list of CPU numbers and ranges. */

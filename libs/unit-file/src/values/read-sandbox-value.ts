@@ -86,7 +86,7 @@ const relativeDirectories: ValueParser = (input) =>
     return typeof destination === 'string' ? `${path}:${destination}` : destination
   })
 
-/** Up to `count` parts between colons; `undefined` where an escape is wrong. */
+/** The first `count` colon-separated fields of a text; `undefined` if one of them has an invalid escape. */
 function firstParts(text: string, count: number): readonly string[] | undefined {
   const { words, error } = wordsUntilError(text, cEscapedColonSyntax)
   return error === undefined || words.length >= count ? words.slice(0, count) : undefined
@@ -94,7 +94,7 @@ function firstParts(text: string, count: number): readonly string[] | undefined 
 
 const bindFields = { ...quotedWordSyntax, separators: ': \t\n\r' }
 
-/** `BindPaths=`: `[-]source[:destination[:rbind|norbind]]`; every blank and colon counts. */
+/** Parses `BindPaths=`: `[-]source[:destination[:rbind|norbind]]`. Adjacent separators enclose an empty field. */
 const bindPaths: ValueParser = (input) => {
   const { key, value } = input
   const values: string[] = []
@@ -147,7 +147,7 @@ const partitions = wordSet(`root root-secondary root-other usr usr-secondary usr
   root-verity root-secondary-verity root-other-verity usr-verity usr-secondary-verity usr-other-verity root-verity-sig
   root-secondary-verity-sig root-other-verity-sig usr-verity-sig usr-secondary-verity-sig usr-other-verity-sig tmp var`)
 
-/** `MountImages=` and `ExtensionImages=`: a path, for the former a second one, then partitions with mount options. */
+/** Parses `MountImages=` (`source:destination`) and `ExtensionImages=` (`source`), then `:partition:options` pairs. */
 const images: ValueParser = (input) => {
   const { key, value } = input
   const pathCount = key === 'MountImages' ? 2 : 1
@@ -189,7 +189,7 @@ function partitionFindings(input: ValueInput, parts: readonly string[]): readonl
 /** Whether a credential may have this name: a file name of printable ASCII without colon. */
 const isCredentialName = (name: string): boolean => name !== '.' && name !== '..' && /^[ -.0-9;-~]{1,255}$/.test(name)
 
-/** Builds a parser for a credential, which gets its ID and the text after the first colon. */
+/** Builds a parser for `ID:rest` credential values. It validates the ID, then passes both parts to `parse`. */
 const credential =
   (parse: (id: string, rest: string, input: ValueInput) => ParsedValue): ValueParser =>
   (input) => {
@@ -259,7 +259,7 @@ export const sandboxParsers: ValueParsers = {
     }
     return { values: words.value, findings: pairs.flatMap((pair) => partitionFindings(input, pair ?? [])) }
   },
-  // `AppArmorProfile=` and similar keys. A leading `-` makes failures harmless.
+  // `AppArmorProfile=` and similar keys. With a leading `-`, a bad specifier is ignored instead of fatal.
   label: ({ value, expand }) => {
     const written = value.replace(/^-/, '')
     const text = expand(written)

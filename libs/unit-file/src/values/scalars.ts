@@ -14,7 +14,7 @@ const unsigned64Max = 18_446_744_073_709_551_615n
 const trueWords: ReadonlySet<string> = new Set(['1', 'yes', 'y', 'true', 't', 'on'])
 const falseWords: ReadonlySet<string> = new Set(['0', 'no', 'n', 'false', 'f', 'off'])
 
-/** `yes` and `no` in their spellings, in any case; `undefined` for anything else. */
+/** Parses a systemd boolean (`yes`, `true`, `on`, `1`, `no` …), ignoring case; `undefined` for anything else. */
 export function parseBoolean(text: string): boolean | undefined {
   const word = text.toLowerCase()
   return trueWords.has(word) ? true : falseWords.has(word) ? false : undefined
@@ -118,7 +118,7 @@ function sumTimes(text: string, units: TimeUnits, plainUnit: bigint): bigint | '
   return total
 }
 
-/** Bytes of `512M`, `1.5G`, `1G 512M`; suffixes K…E are powers of `base` and must get smaller. */
+/** Parses a size such as `512M`, `1.5G` or `1G 512M` into bytes. Suffixes are powers of `base`, largest first. */
 export function parseSize(text: string, base: 1000n | 1024n = 1024n): Result<bigint, NumberError> {
   const suffixes = ['E', 'P', 'T', 'G', 'M', 'K', 'B', '']
   let next = 0
@@ -142,7 +142,7 @@ export function parseSize(text: string, base: 1000n | 1024n = 1024n): Result<big
   }
 }
 
-/** Hundredths of a percent: `12.5%` is 1250. At most two decimals. */
+/** Parses a percentage with at most two decimals into hundredths of a percent: `12.5%` is 1250. */
 export function parsePermyriad(text: string): number | undefined {
   const found = /^(\d+)(?:\.(\d{1,2}))?%$/.exec(text)
   if (found === null) return undefined
@@ -162,7 +162,7 @@ export const signalNames = wordList(`HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR
 const firstRealTimeSignal = 34
 const lastRealTimeSignal = 64
 
-/** The number of a signal: `SIGTERM`, `TERM`, `15`, `RTMIN+3`, `SIGRTMAX-1`; case counts. */
+/** The number of a signal: `SIGTERM`, `TERM`, `15`, `RTMIN+3`, `SIGRTMAX-1`. Names are case-sensitive. */
 export function parseSignal(text: string): number | undefined {
   const given = parseInt32(text)
   if (given.ok) return given.value >= 1 && given.value <= lastRealTimeSignal ? given.value : undefined

@@ -1,4 +1,4 @@
-/** Names for `SystemCallFilter=`: calls as libseccomp 2.5.4 knows them, of any architecture, and the groups of systemd 252. */
+/** Names for `SystemCallFilter=`: libseccomp 2.5.4's system calls for all architectures, and systemd 252's groups. */
 import { wordSet } from '../syntax/words.ts'
 
 export const systemCalls = wordSet(

@@ -14,7 +14,7 @@ export type ValueErrorKind =
   | 'bad-specifier'
   /** A command that does not begin with a program. */
   | 'bad-program'
-  /** An escape in a command that stays as it is written. */
+  /** An unknown escape sequence in a command. systemd keeps it literally and warns. */
   | 'unknown-escape'
   /** The value is accepted but deprecated. */
   | 'obsolete'

@@ -12,7 +12,7 @@ export type ExecFlag = 'ignore-failure' | 'privileged' | 'no-setuid' | 'ambient'
 export type ExecCommand = {
   /** The simplified path of the program. systemd looks up a name without a slash when the unit starts. */
   readonly path: string
-  /** `argv[0]` is the path as written, or the word behind an `@` command. */
+  /** `argv[0]` is the path as written, or the second word if the command has the `@` prefix. */
   readonly argv: readonly string[]
   readonly flags: readonly ExecFlag[]
 }
@@ -68,7 +68,7 @@ export const ignoredValue = (finding: ValueFinding | string, kind?: ValueErrorKi
 /** The result for a fatal error, which refuses the unit if it is in the main file. */
 export const fatalValue = (finding: ValueFinding): ParsedValue => ({ findings: [finding], stop: 'bad-setting' })
 
-/** Accepts a valid text, after `prefix`, and ignores the assignment otherwise. */
+/** Turns a check's result into a parsed value: a string is accepted, with `prefix`; a finding drops the value. */
 export const acceptOrIgnore = (checked: TextOrFinding, prefix = ''): ParsedValue =>
   typeof checked === 'string' ? acceptedValue(prefix + checked) : ignoredValue(checked)
 

@@ -1,9 +1,9 @@
-/** Recognizes docker and podman errors in a unit's log tail. Their exit status is the same for every cause. */
+/** Recognizes docker and podman errors in a unit's log tail. The exit status alone does not tell them apart. */
 import { findContainerRunCommands } from '@cluster/unit-file'
 import { readUnitLines } from './unit-lines.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
 
-/** The first match wins. */
+/** Patterns of docker and podman errors, each with an explanation and a hint. The first match wins. */
 const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] = [
   [
     /no space left on device/i,
@@ -52,7 +52,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   ],
 ]
 
-/** Matches the client's own error messages. All other lines are output of the container. */
+/** Matches error messages of docker or podman itself. All other lines are output of the container. */
 const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 

@@ -10,7 +10,7 @@ import {
   unitNameParts,
 } from '@cluster/unit-file'
 
-/** Lookups in the assignments of a unit file. */
+/** Functions that find `Key=value` lines in one unit file. */
 export type UnitLineLookup = ReturnType<typeof readUnitLines>
 
 export type UnitLine = {

@@ -81,7 +81,7 @@ export type UnitDefinition = {
   | { readonly kind: 'plain' }
 )
 
-/** Builds the definition from an evaluation whose load state is `loaded`. */
+/** Converts the parsed settings of a unit file to typed values. The unit's load state must be `loaded`. */
 export function readUnitDefinition(
   evaluation: UnitEvaluation,
   text: string,

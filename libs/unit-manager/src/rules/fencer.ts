@@ -7,7 +7,7 @@ export type Fencer = {
   /** Sets the unit's `AtMostOne=` settings. Pass `undefined` if it has none or was unloaded. */
   readonly define: (name: string, rules: AtMostOneSettings | undefined) => void
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Called before every start. Returns false if the unit's deadline has passed or was never set. */
+  /** Whether a unit may start: false if it has `AtMostOne=true` and its fencing deadline has passed or is not set. */
   readonly admit: (name: string) => boolean
   readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
 }

@@ -64,7 +64,7 @@ export type JobQueue = {
 
 type RequestedJob = { readonly job: UnitJob; readonly why?: string | undefined }
 
-/** Whether this result of a start job also fails the waiting jobs of units that require it. */
+/** Whether a start job with this result counts as failed, which also fails the starts of units that require it. */
 const isFailure = (result: string): boolean => result !== 'done' && result !== 'skipped' && result !== 'canceled'
 
 export function createJobQueue(target: JobQueueCallbacks): JobQueue {

@@ -9,7 +9,7 @@ export type UnitRelations = Readonly<Record<Relation, readonly string[]>>
 
 type Relation = 'wants' | 'requires' | 'requisite' | 'bindsTo' | 'partOf' | 'conflicts' | 'after' | 'before'
 
-/** The relations of a unit without dependencies. */
+/** Empty dependency lists, for a unit that declares none or failed to load. */
 export const noRelations: UnitRelations = {
   wants: [],
   requires: [],
@@ -21,13 +21,13 @@ export const noRelations: UnitRelations = {
   before: [],
 }
 
-/** The units of this manager by name. */
+/** The dependency graph: the declared dependencies of each unit of a unit manager, by unit name. */
 export type UnitGraph = ReadonlyMap<string, UnitRelations>
 
 /** The current step of a job. A restart is a `stop` phase followed by a `start` phase. */
 export type JobPhase = 'start' | 'stop'
 
-/** The reason why a transaction was rejected as a whole. */
+/** Why a start and all its dependent jobs (a systemd transaction) were rejected, and the unit that caused it. */
 export type TransactionError = { readonly unit: string; readonly message: string }
 
 /** The units to stop and to start, including the requested one. */

@@ -37,7 +37,7 @@ const [stateTtlSeconds, stateRefreshMs] = [1201, 96_000]
 
 type Counts = { reads: number; heard: number; lists: number }
 
-/** The report as Markdown: one store for each part. */
+/** Measures each part on a new store, and returns the report as Markdown. */
 export async function benchAgents(options: AgentsOptions, context: BenchContext): Promise<string> {
   const rows: (readonly string[])[] = []
   for (const part of options.parts) rows.push([part, ...(await measure(part, options, context))])

@@ -22,7 +22,7 @@ export type HostileOptions = {
   readonly seconds: number
 }
 
-/** The report as Markdown: one store for each attack. */
+/** Runs each attack on a new store, and returns the report as Markdown. */
 export async function benchHostile(
   { parts, clients, seconds }: HostileOptions,
   context: BenchContext,

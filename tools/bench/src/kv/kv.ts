@@ -19,18 +19,18 @@ export type KvOptions = {
   readonly connections: number
   readonly keys: number
   readonly watchers: number
-  /** Clients come over TLS. */
+  /** Whether clients connect over TLS. */
   readonly isSecure: boolean
   /** The number of members in each cluster. */
   readonly members: number
-  /** As in `peerCommands`. */
+  /** The root of another built checkout, whose kvd is measured instead of etcd. */
   readonly baseline?: string | undefined
 }
 
 export const kvParts = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
 export type KvPart = (typeof kvParts)[number]
 
-/** The parts that clusters of this size can be measured in. */
+/** The parts of the benchmark that support this cluster size. */
 export const kvPartsFor = (members: number): readonly KvPart[] =>
   kvParts.filter((part) =>
     part === 'failover' ? members >= 3 : members === 1 || !['million', 'password'].includes(part),

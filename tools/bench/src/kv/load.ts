@@ -37,7 +37,7 @@ export type LoadOptions = {
   readonly perSecond?: number
 }
 
-/** Sends requests over all connections until the time or the number is over. */
+/** Sends requests over all connections until `seconds` have passed or `requestsMax` requests are sent. */
 export function runLoad({
   target,
   connections,
@@ -176,7 +176,7 @@ function connectWire(target: Target, { onOpen, onAnswer, onBroken }: WireEvents)
   })
 }
 
-/** `HTTP/1.1 200`: the status stands at a fixed place. */
+/** `HTTP/1.1 200`: the status code is at a fixed offset. */
 const statusOf = (bytes: Buffer): number =>
   ((bytes[9] ?? 48) - 48) * 100 + ((bytes[10] ?? 48) - 48) * 10 + ((bytes[11] ?? 48) - 48)
 

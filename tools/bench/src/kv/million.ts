@@ -64,7 +64,7 @@ export async function measureMillion(
   }
 }
 
-/** Asks for one key, again and again, on a connection of its own. */
+/** Reads one key repeatedly on a separate connection. `stop` returns the sorted latencies. */
 function probeWhile({ target }: Peer): { readonly stop: () => Promise<Float64Array> } {
   let isOn = true
   const request = Buffer.from(`GET /v2/keys${probeKey} HTTP/1.1\r\nHost: ${target.host}\r\n\r\n`, 'latin1')

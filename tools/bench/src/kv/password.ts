@@ -1,4 +1,4 @@
-/** Claim: a request with a password that kvd has seen before is at least 0.9 times as fast as one to a kvd without users. */
+/** Claim: with a cached password, kvd reaches at least 90% of its request rate without authentication. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { BenchContext } from '../bench.ts'
@@ -15,7 +15,7 @@ export type PasswordOptions = {
   readonly rounds: number
 }
 
-/** Two servers in turns, one of them with users. The report as Markdown. */
+/** Measures two servers alternately, one with authentication and one without. Returns the report as Markdown. */
 export async function passwordSection(
   command: PeerCommand,
   { space, connections, seconds, rounds }: PasswordOptions,

@@ -28,7 +28,7 @@ export type Peer = {
 export type PeerCommand = {
   readonly name: PeerName
   readonly command: readonly string[]
-  /** Clients come over TLS. */
+  /** Whether clients connect over TLS. */
   readonly isSecure: boolean
   /** The cluster size. With several members, the clients connect to the leader. */
   readonly members: number
@@ -51,7 +51,7 @@ export const peerCommands = (
   { ...how, name: 'kvd', command: kvdCommand(root) },
 ]
 
-/** The key that the probe of the measurements asks for. */
+/** A small key that benchmarks read or write to check that the server responds. */
 export const probeKey = '/bench-probe'
 
 /** Starts a server on a new or existing data directory below `folder`, and waits until it accepts writes. */
@@ -78,7 +78,7 @@ async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): 
   return { name, pid, target: { host, port }, followerUrls, stop }
 }
 
-/** A second port of the server, with a certificate of its own. */
+/** Issues a certificate, and returns the server options and the client target for an additional TLS port. */
 async function secureListener(folder: string) {
   const [authority, key, port] = [await createAuthority({ subject: 'bench' }), await createKey(), await freePort()]
   const certificate = await issueCertificate(authority, {

@@ -14,7 +14,7 @@ export function keyPath(n: number, { keys, perDirectory }: KeySpace): string {
   return `/bench/d${String(Math.floor(key / perDirectory)).padStart(5, '0')}/k${String(key).padStart(8, '0')}`
 }
 
-/** PUT of a value of printable letters, as a form; each key in turn, in an order that jumps about. */
+/** Form-encoded PUT requests that visit every key in a scattered order. */
 export function putRequests(target: Target, space: KeySpace): RequestMaker {
   const value = 'v'.repeat(space.valueBytes)
   const body = `value=${value}`
@@ -40,7 +40,7 @@ export function prepared(make: RequestMaker, space: KeySpace): RequestMaker {
   return (n) => requests[n % space.keys] ?? first
 }
 
-/** In the order of the keys: every key once. */
+/** PUT requests that write every key once, in key order. */
 export function fillRequests(target: Target, space: KeySpace): RequestMaker {
   const value = 'v'.repeat(space.valueBytes)
   const body = `value=${value}`

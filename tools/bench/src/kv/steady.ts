@@ -1,4 +1,4 @@
-/** `bench steady`. Claim: three kvd with a million keys hold no election at 80 % of their highest load. */
+/** `bench steady`. Claim: a three-member kvd cluster with a million keys has no leader election at 80% of peak load. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { kvdCommand } from '@cluster/conformance/server-process'
@@ -11,7 +11,7 @@ import { fillRequests, putRequests } from './requests.ts'
 
 export type SteadyOptions = { readonly keys: number; readonly minutes: number; readonly connections: number }
 
-/** The report as Markdown. */
+/** Fills a new cluster, runs it at peak load and then at 80% of that. Returns the report as Markdown. */
 export async function benchSteady(options: SteadyOptions, { root, folder, say }: BenchContext): Promise<string> {
   const base = mkdtempSync(join(folder, 'bench-steady-'))
   try {

@@ -45,7 +45,7 @@ export async function measureWatchers(peer: Peer, watchers: number): Promise<Wat
   return { peer: name, watchers, bytesEach, firstMs: times[0] ?? Number.NaN, lastMs: times.at(-1) ?? Number.NaN }
 }
 
-/** Resolves when the head of the answer is there: the watcher is registered. `heard`: when its event came. */
+/** Resolves on the response headers, when the watch is registered. `heard` resolves with the time of its event. */
 function openWatcher(
   { host, port }: Peer['target'],
   request: Buffer,

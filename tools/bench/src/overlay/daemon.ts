@@ -1,4 +1,4 @@
-/** flanneld as it was built, on a host of an overlay lab: started cold, watched from outside, stopped. */
+/** Starts, times and stops the built flanneld on a host of an overlay lab. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync, statSync, watch } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -20,7 +20,7 @@ export type Seat = {
 export type Daemon = {
   /** The value of `performance.now()` just before the process was spawned. */
   readonly startedMs: number
-  /** When the subnet file was in its place. */
+  /** The value of `performance.now()` when the subnet file appeared. */
   readonly subnetFileMs: number
   readonly figures: () => ProcessFigures
   /** Sends SIGTERM and waits for the exit. Devices, routes and the lease remain. */
@@ -53,7 +53,7 @@ export async function startDaemon(seat: Seat): Promise<Daemon> {
   return { startedMs, subnetFileMs, figures: () => processFigures(pid), stop }
 }
 
-/** Milliseconds that the same start takes with a program that does nothing. */
+/** The baseline: milliseconds to start and run an empty Node program in the host's namespace. */
 export async function startNothing(seat: Seat): Promise<number> {
   const startedMs = performance.now()
   const child = startInside(seat, ['-e', '0'], '/dev/null')

@@ -1,4 +1,4 @@
-/** The overlay lab as the measurements use it. */
+/** Sets up the overlay lab for benchmarks: hosts, network configurations, and leases of simulated peers. */
 import { join } from 'node:path'
 import { addressOf, type HostNumber, type OverlayLab, openOverlayLab, overlayObstacles } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
@@ -8,7 +8,7 @@ export type BackendName = 'vxlan' | 'host-gw'
 
 export const backendNames: readonly BackendName[] = ['vxlan', 'host-gw']
 
-/** Hosts with a store and no daemon yet. Error: `bench/no-namespaces`. */
+/** Opens a lab with the given hosts and a store; flanneld is not started. Error: `bench/no-namespaces`. */
 export function openLab(root: string, hosts: readonly HostNumber[]): Promise<OverlayLab> {
   const obstacles = overlayObstacles()
   if (obstacles.length > 0) {
@@ -34,7 +34,7 @@ export async function makeNetwork(
   return { host: lab.host(1), prefix, publicIp: addressOf(1), root }
 }
 
-/** Room for more than 4,000 subnets of 24 bits, and for as many machines on the hosts' link. */
+/** A network with room for more than 4,000 /24 subnets. */
 export const roomyNetwork = '172.16.0.0/12'
 
 /** Adds a /16 to the first host's link, so that the public addresses of `peerLease` are on-link. */
@@ -48,7 +48,7 @@ export type PeerLease = {
   readonly value: string
 }
 
-/** The lease of the machine of that number, from 1 on, as flannel writes it. */
+/** The lease of the simulated peer `number` (from 1), in flannel's format. */
 export function peerLease(prefix: string, number: number, backend: BackendName): PeerLease {
   const [high, low] = [number >> 8, number & 255]
   const subnet = `172.${16 + high}.${low}.0/24`

@@ -1,4 +1,4 @@
-/** One machine of the overlay's measurements: a process in a network namespace, told what to do by its parent. */
+/** One machine of the overlay benchmarks: a process in a network namespace that serves its parent's IPC requests. */
 import { connect, createServer, type Server } from 'node:net'
 import { openUdpTunnel } from '@cluster/linux-net'
 import type { UdpTunnel, UdpTunnelOptions } from '@cluster/linux-net/state'
@@ -25,7 +25,7 @@ export type MachineAnswer = {
   readonly error?: string
 }
 
-/** The first byte of a connection says what the other side wants. */
+/** A client sends this first byte to request a stream. Any other first byte selects echo mode. */
 const wantsStream = 0x53
 const streamChunk = Buffer.alloc(2 ** 18, 7)
 
@@ -114,7 +114,7 @@ const receiveStream = (host: string, port: number, seconds: number): Promise<Mac
     socket.once('connect', () => socket.write(Uint8Array.of(wantsStream)))
   })
 
-/** One byte there and back, again and again; the first half only warms up. */
+/** Times `count` one-byte round trips, after as many to warm up. */
 const makeRoundTrips = (host: string, port: number, count: number): Promise<readonly number[]> =>
   new Promise((resolve, reject) => {
     const took: number[] = []

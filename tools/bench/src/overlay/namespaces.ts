@@ -1,4 +1,4 @@
-/** Two machines as network namespaces with one wire between them, and a process in each. */
+/** Two machines as network namespaces joined by a veth pair, and a process in each. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { BenchError } from '../errors.ts'
 import { type MachineProcess, openMachineProcess } from './machine-process.ts'
@@ -10,7 +10,7 @@ export type Machine = Pick<MachineProcess, 'ask'> & {
 
 export type TwoMachines = AsyncDisposable & { readonly first: Machine; readonly second: Machine }
 
-/** The machines' addresses on the wire. */
+/** The machines' addresses on the veth pair. */
 export const wireAddresses = ['10.78.0.1', '10.78.0.2'] as const
 
 /** Creates both machines; needs root. `file` is the script that their processes run. Error: `bench/no-namespaces`. */

@@ -15,7 +15,7 @@ export type OverlayOptions = {
   readonly seconds: number
 }
 
-/** Runs the parts; gives the report as Markdown. Needs root, `ip`, and flanneld and kvd as they were built. */
+/** Runs the parts; gives the report as Markdown. Needs root, `ip`, and builds of flanneld and kvd. */
 export async function benchOverlay({ parts, rounds, seconds }: OverlayOptions, context: BenchContext): Promise<string> {
   // In the bundle, the machines' script is next to this file.
   const machineFile = fileURLToPath(new URL('./overlay-machine.js', import.meta.url))

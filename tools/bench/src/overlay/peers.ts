@@ -1,7 +1,7 @@
 /**
- * Claims: 2,000 peers from the snapshot are in the kernel within 500 ms of the subnet file (aim 150 ms; flannel 0.9.1 on a
- * machine of this kind: vxlan 180 ms, host-gw 3.8 s), and the lease of one more is a route within 20 ms (aim 5 ms; flannel:
- * 1.4 ms), however many there are.
+ * Claims: flanneld programs the routes of 2,000 existing peers within 500 ms of writing its subnet file (goal 150 ms;
+ * flannel 0.9.1 on similar hardware: vxlan 180 ms, host-gw 3.8 s). A new lease becomes a route within 20 ms (goal 5 ms;
+ * flannel: 1.4 ms), regardless of the number of peers.
  */
 import type { OverlayLab } from '@cluster/lab/overlay'
 import type { BenchContext } from '../bench.ts'
@@ -59,7 +59,7 @@ export async function benchPeers(rounds: number, { root, say }: BenchContext): P
   return peersReport(results)
 }
 
-/** The report of what each backend took. */
+/** Renders each backend's time to program all routes, as Markdown. */
 export function peersReport(results: ReadonlyMap<string, readonly Programming[]>): string {
   const rows = [...results].map(([name, programmings]) => {
     const middle = (of: (one: Programming) => number): number => median(programmings.map(of))
@@ -82,13 +82,13 @@ export function peersReport(results: ReadonlyMap<string, readonly Programming[]>
 }
 
 export type Following = {
-  /** From sending the write to the route. */
+  /** For each lease, the time from sending the write until its route appeared. */
   readonly sinceSentMs: readonly number[]
-  /** From the store's answer to the route; 0 where the route came first. */
+  /** For each lease, the time from the store's response until its route appeared; 0 if the route came first. */
   readonly sinceWrittenMs: readonly number[]
 }
 
-/** Writes leases one by one; gives the report as Markdown. */
+/** Writes leases one by one, and times how soon each becomes a route. Returns the report as Markdown. */
 export async function benchEvents(rounds: number, { root, say }: BenchContext): Promise<string> {
   await using lab = await openLab(root, [1])
   await lengthenLink(lab)
@@ -114,7 +114,7 @@ export async function benchEvents(rounds: number, { root, say }: BenchContext): 
   return eventsReport(results)
 }
 
-/** The report of what each situation took. */
+/** Renders the lease-to-route latencies for each backend and peer count, as Markdown. */
 export function eventsReport(results: ReadonlyMap<string, Following>): string {
   const rows = [...results].map(([name, { sinceSentMs, sinceWrittenMs }]) => [
     name,
@@ -163,9 +163,9 @@ type Follow = {
   readonly before: number
 }
 
-/** Far from the subnets among which flanneld chooses its own. */
+/** The number of the first added peer: high enough that its subnet cannot collide with the one flanneld picks. */
 const firstNewcomer = 3500
-/** The first few only warm up. */
+/** The number of initial leases that are not measured. */
 const warmUp = 10
 
 async function followOneByOne({ lab, watch, seat, backend, before }: Follow): Promise<Following> {

@@ -1,4 +1,4 @@
-/** Tells when routes come into the kernel of a host, from `ip monitor` in its namespace. */
+/** Detects new routes on a host, by running `ip monitor` in its namespace. */
 import { spawn } from 'node:child_process'
 import type { Namespace } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
@@ -15,7 +15,7 @@ export type RouteWatch = AsyncDisposable & {
 
 const withinMs = 60_000
 
-/** Starts to watch. */
+/** Starts `ip monitor route` in the namespace, and resolves once it reports changes. */
 export async function watchRoutes(network: Namespace): Promise<RouteWatch> {
   const [file, args] = network.inside(['ip', '-rcvbuf', String(2 ** 24), 'monitor', 'route'])
   const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -1,6 +1,6 @@
 /**
- * Claim: from a cold start of the process to the subnet file takes at most 250 ms; aim 150 ms. flannel 0.9.1 took 60 ms on a
- * machine of this kind. Beside it, in the same run: a start of Node that does nothing.
+ * Claim: flanneld writes its subnet file within 250 ms of a cold start (goal 150 ms). flannel 0.9.1 took 60 ms on
+ * similar hardware. An empty Node program is timed in the same run, as the baseline.
  */
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
@@ -17,7 +17,7 @@ export type Start = {
 
 const turnsPerRound = 4
 
-/** Starts all contenders in turns; gives the report as Markdown. */
+/** Times the start of flanneld with each backend, and of Node alone; returns the report as Markdown. */
 export async function benchStart(rounds: number, { root, say }: BenchContext): Promise<string> {
   await using lab = await openLab(root, [1])
   const network = '10.5.0.0/16'
@@ -47,7 +47,7 @@ export async function benchStart(rounds: number, { root, say }: BenchContext): P
   return startReport(results)
 }
 
-/** The report of the starts of each contender. */
+/** Renders the start times of each backend and of the baseline, as Markdown. */
 export function startReport(results: ReadonlyMap<string, readonly Start[]>): string {
   const rows = [...results].map(([name, starts]) => {
     const ms = starts.map(({ totalMs }) => totalMs)

@@ -15,7 +15,7 @@ import { type Ends, gigabits, measureTraffic, type Traffic } from './traffic.ts'
 export type ThroughputOptions = {
   readonly rounds: number
   readonly seconds: number
-  /** The program of the machines' processes. */
+  /** The path of the script that sends and receives the traffic in each namespace. */
   readonly machineFile: string
 }
 
@@ -32,7 +32,7 @@ const network = '10.5.0.0/16'
 const roundTrips = 500
 const turnsPerRound = 4
 
-/** Measures all contenders in turns; gives the report as Markdown. */
+/** Measures the bare link and each backend, set up by hand and by flanneld; returns the report as Markdown. */
 export async function benchThroughput(
   { rounds, seconds, machineFile }: ThroughputOptions,
   { root, say }: BenchContext,
@@ -85,7 +85,7 @@ export async function benchThroughput(
   }
 }
 
-/** The report of what went through each contender, one value for each round. */
+/** Renders the throughput of each setup as Markdown. `results` has one value per round. */
 export function throughputReport(
   results: ReadonlyMap<string, readonly Traffic[]>,
   rounds: number,
@@ -135,7 +135,7 @@ async function setUpByFlanneld(lab: OverlayLab, backend: BackendName): Promise<v
   throw new BenchError('bench/machine-ended', `the containers cannot reach each other through ${backend}`)
 }
 
-/** What a person would type on each host, with subnet 10.5.1.0/24 on the first and 10.5.2.0/24 on the second. */
+/** Sets up the backend with plain `ip` commands, with subnet 10.5.N.0/24 on host N. */
 async function setUpByHand(lab: OverlayLab, backend: BackendName): Promise<void> {
   const mtu = backend === 'vxlan' ? 1450 : 1500
   for (const [own, other] of [hostNumbers, hostNumbers.toReversed()] as const) {

@@ -1,4 +1,4 @@
-/** What goes through a link between two machines: a stream, round trips, and the processor time that they take. */
+/** Measures a link between two machines: TCP throughput, round-trip time, and CPU cost. */
 import { median } from '../statistics.ts'
 import type { MachineProcess } from './machine-process.ts'
 

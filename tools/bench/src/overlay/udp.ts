@@ -1,7 +1,7 @@
 /**
- * Claim: the udp backend carries at least twice what the original carries, which was 3.4% of the bare link with 250 µs for
- * a round trip (one system call per packet; recorded on a machine of this kind). Beside each other in the same run: the
- * bare link, our tunnel, and our tunnel told to use one system call per packet.
+ * Claim: the udp backend has at least twice the throughput of flannel's. On similar hardware, flannel reached 3.4% of
+ * the bare link and a round trip of 250 µs, with one system call per packet. One run compares the bare link, our
+ * tunnel, and our tunnel limited to one system call per packet.
  */
 import { join } from 'node:path'
 import type { BenchContext } from '../bench.ts'
@@ -15,7 +15,7 @@ export type UdpOptions = { readonly rounds: number; readonly seconds: number }
 const contenders = ['bare link', 'udp', 'udp, one call per packet'] as const
 const roundTripCount = 2000
 
-/** Measures all contenders in turns; gives the report as Markdown. */
+/** Measures the bare link and both tunnel modes in interleaved rounds; returns the report as Markdown. */
 export async function benchUdp(
   { rounds, seconds }: UdpOptions,
   machines: TwoMachines,
@@ -38,7 +38,7 @@ export async function benchUdp(
   return report(results, rounds, seconds)
 }
 
-/** The report of what was measured, one list for each contender, the bare link first. */
+/** Renders the report as Markdown. `results` has one list per entry of `contenders`, the bare link first. */
 export function report(results: readonly (readonly Traffic[])[], rounds: number, seconds: number): string {
   const middle = (measured: readonly Traffic[], of: (one: Traffic) => number): number => median(measured.map(of))
   const bare = middle(results[0] ?? [], (one) => one.bytesPerSecond)

@@ -1,6 +1,6 @@
 /**
- * Claim: on three systemd machines with default settings, a unit is active 0.2 s after the request, and 5 s after the loss
- * of its machine. The times are systemd's own; the machines share the host's monotonic clock.
+ * Claim: on three systemd machines with default settings, a unit is active 0.2 s after the request, and 5 s after the
+ * loss of its machine. The times are systemd's own; the machines share the host's monotonic clock.
  */
 
 import {
@@ -57,7 +57,7 @@ export async function benchReaction({ parts, rounds }: ReactionOptions, { say }:
   }
 }
 
-/** Gives the moment at which fleetctl was called. */
+/** Starts a unit with fleetctl, and returns the monotonic time of the call. */
 async function fleetctlStart(lab: Lab, unit: string, text: string): Promise<number> {
   await lab.run('m1', ['sh', '-c', `cat > /tmp/${unit}`], { input: text })
   const askedMs = monotonicMs()
@@ -65,7 +65,7 @@ async function fleetctlStart(lab: Lab, unit: string, text: string): Promise<numb
   return askedMs
 }
 
-/** Each unit is new to the cluster and to its machine. */
+/** Times unit starts through the API and through fleetctl. Each start uses a new unit name. */
 async function* starts(lab: Lab, rounds: number): AsyncGenerator<Sample> {
   const activeAfter = async (unit: string, askedMs: number): Promise<number> => {
     // Waits before polling, because polling three machines would take CPU time from the start.

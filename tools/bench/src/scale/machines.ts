@@ -1,22 +1,22 @@
-/** Many whole fleetd in one process, each with its own connection to the store. Only their systemd is a fake. */
+/** Runs many real fleetd daemons in one process, each with its own store connection and a fake systemd. */
 import { once } from 'node:events'
 import type { Kv } from '@cluster/kv'
 import { type Clock, type Meter, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing'
 
 export type GroupPlan = {
-  /** The machines have the numbers from `first` on. */
+  /** The number of the group's first machine; the others follow consecutively. */
   readonly first: number
   readonly count: number
   readonly agentView: 'cluster' | 'slice'
   readonly bootId: string
   /** Absent: fleetd's default. */
   readonly agentTtlSeconds: number | undefined
-  /** They boot one after the other within this time. */
+  /** The machines' boots are spread evenly over this time. */
   readonly withinMs: number
 }
 
-/** What a group has done since it was switched on. */
+/** Counts of a group's operations since it booted. */
 export type Work = { placements: number; starts: number; reads: number; writes: number; events: number }
 
 export type Census = Work & {

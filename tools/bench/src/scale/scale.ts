@@ -1,6 +1,6 @@
 /**
- * Claim: 1,000 machines with 10,000 units work on one store, and come back after a power cut of all. Three machines can
- * lead and see the whole cluster. The others see their slice, except in the part `whole`.
+ * Claim: 1,000 machines with 10,000 units work on one store, and recover after all lose power. Three machines can run
+ * the engine and read the whole registry. The others use `agent_view = slice`, except in the part `whole`.
  */
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { loadableUnit } from '@cluster/unit-manager'
@@ -16,7 +16,7 @@ export type ScaleOptions = {
   readonly parts: readonly (typeof scaleParts)[number][]
   readonly machines: number
   readonly units: number
-  /** `agent_ttl` in seconds, for a computer that cannot make all heartbeats in time. Absent: fleetd's default. */
+  /** `agent_ttl` in seconds, to be raised on a host too slow for all heartbeats. Absent: fleetd's default. */
   readonly ttl?: number | undefined
 }
 

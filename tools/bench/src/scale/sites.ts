@@ -15,14 +15,14 @@ import { bootGroup, type Census, type Group, type GroupPlan } from './machines.t
 export type Site = AsyncDisposable & {
   /** A store client, usable until `cutPower` is called. */
   readonly kv: Kv
-  /** Units are submitted no faster, and machines boot no faster than their units can start at this rate. */
+  /** The highest rate of unit starts. It limits how fast units are submitted and how fast machines reboot. */
   readonly startsPerSecondMax: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
   readonly boot: (name: string, plan: GroupPlan) => Group
   /** Ends all machines and the store, and brings the store back. */
   readonly cutPower: () => Promise<void>
-  /** Process IDs by what they run. */
+  /** The PIDs to measure, by their label in the report. */
   readonly processes: () => ReadonlyMap<string, number>
 }
 

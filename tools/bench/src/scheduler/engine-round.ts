@@ -1,4 +1,4 @@
-/** What a round of the engine costs: from entries of the store to tasks, without the store itself. */
+/** Times the engine's reconcile round, from store entries to scheduling tasks, without any store I/O. */
 import { createClusterViewReader, createIncrementalPlan, createKeyspace } from '@cluster/fleet'
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { type ClusterState, defaultPolicy, planCluster, type Unit } from '@cluster/scheduler'
@@ -18,7 +18,7 @@ const keyspace = createKeyspace()
 const changeCount = 1000
 const anewCount = 5
 
-/** Measures rounds over a registry in which every unit has its place. */
+/** Measures rounds over a registry in which every unit is already scheduled. */
 export function measureEngineRounds(state: ClusterState, nowMs: () => number): EngineRounds {
   const entries = placedRegistry(state)
   let revision = entries.size
@@ -77,7 +77,7 @@ export function measureEngineRounds(state: ClusterState, nowMs: () => number): E
   return { firstMs, longestWithoutPauseMs: longestFirstMs, changesMs, anewMs }
 }
 
-/** The registry of this state with every unit in its place, as fleet writes it. */
+/** The registry's entries for this state, in fleet's format, with every unit scheduled. */
 function placedRegistry(state: ClusterState): Map<Key, KvEntry> {
   const { placement } = planCluster(state, defaultPolicy)
   const entries = new Map<Key, KvEntry>()

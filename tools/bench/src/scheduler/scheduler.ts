@@ -23,11 +23,11 @@ export type SchedulerPart = (typeof schedulerParts)[number]
 export type SchedulerOptions = {
   readonly parts: readonly SchedulerPart[]
   readonly rounds: number
-  /** Divides every size; 1 measures the claims. */
+  /** Divides all cluster sizes, for quick tests. 1 runs the benchmark at full size. */
   readonly shrink: number
 }
 
-/** The report, as Markdown. */
+/** Runs the selected parts, and returns the report as Markdown. */
 export function benchScheduler({ parts, rounds, shrink }: SchedulerOptions, context: BenchContext): string {
   const reports: Readonly<Record<SchedulerPart, () => string>> = {
     placements: () => measurePlacements(rounds, shrink, context),

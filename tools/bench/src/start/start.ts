@@ -44,7 +44,7 @@ const usualCommands = [
   'destroy a',
 ]
 
-/** Starts all programs in turns; gives the report as Markdown. */
+/** Times each command against a local cluster, in interleaved rounds; returns the report as Markdown. */
 export async function benchStart(
   { rounds, starts, commands = usualCommands }: StartOptions,
   { root, say }: BenchContext,

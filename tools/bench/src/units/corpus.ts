@@ -1,4 +1,4 @@
-/** The unit files that are read: the recorded corpus where it lies beside the project, else what this machine has installed. */
+/** The benchmark's input: the recorded corpus if it exists next to the repository, else this host's unit files. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -11,7 +11,7 @@ export type Corpus = {
 const installed = ['/usr/lib/systemd/system', '/usr/lib/systemd/user']
 const suffix = /\.(service|socket|timer|target|mount|automount|path|slice|swap|device|scope)$/
 
-/** Every unit file of the first place that has any; `undefined` when no place has. */
+/** Reads the recorded corpus, or else the installed unit files; `undefined` if there are neither. */
 export function findCorpus(root: string): Corpus | undefined {
   const recorded = join(root, '../shared/vectors/corpus/files')
   if (existsSync(recorded)) return { name: 'the recorded corpus', files: filesIn(recorded) }

@@ -1,7 +1,6 @@
 /**
- * Claim: reading unit files and writing them back goes at 50 MB/s or more, in both readings that `@cluster/unit-file`
- * has. npm's `ini` runs beside as a curiosity: it takes the same texts, keeps neither comments nor repeated keys, and so
- * does less.
+ * Claim: both parsers of `@cluster/unit-file` parse and render unit files at 50 MB/s or more. npm's `ini` is measured
+ * on the same files for reference, but does less work: it keeps neither comments nor repeated keys.
  */
 import { parseUnitFile, readOptions, renderOptions, renderUnitFile } from '@cluster/unit-file'
 import { parse as parseIni, stringify as renderIni } from 'ini'
@@ -39,7 +38,7 @@ const contenders: readonly Contender[] = [
 /** V8 concatenates strings lazily. Reading the last character flattens the string, so that this cost is measured. */
 const flat = (text: string): number => text.length + (text.charCodeAt(text.length - 1) === 0 ? 1 : 0)
 
-/** Runs all contenders in turns over the same files; gives the report as Markdown. */
+/** Runs each parser over the same files in interleaved rounds; returns the report as Markdown. */
 export function benchUnits({ rounds, seconds }: UnitsOptions, { root, say }: BenchContext): string {
   const corpus = findCorpus(root)
   if (corpus === undefined) {
@@ -73,7 +72,7 @@ export function benchUnits({ rounds, seconds }: UnitsOptions, { root, say }: Ben
   ].join('\n')
 }
 
-/** MB per second of this process's own time: other load on the machine does not count. */
+/** Repeats `pass` over the files, and returns MB per second of CPU time, so that other load does not count. */
 function repeat(files: readonly Uint8Array[], pass: Contender['pass'], seconds: number): number {
   const start = process.cpuUsage()
   let bytes = 0

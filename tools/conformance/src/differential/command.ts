@@ -1,4 +1,4 @@
-/** Starts both servers, sends the same random requests to both, and tells what differs. */
+/** Starts both servers, sends the same random requests to both, and reports the differences. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -15,7 +15,7 @@ export type DifferentialOptions = {
   readonly say: (line: string) => void
 }
 
-/** The whole run, on data directories of its own. */
+/** Runs the differential test against etcd, with temporary data directories. */
 export async function differential({ command, seed, requests, say }: DifferentialOptions): Promise<RunResult> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-differential-'))
   const agents = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })]

@@ -15,7 +15,7 @@ const present = ['x-etcd-cluster-id', 'x-raft-index', 'x-raft-term']
 
 export type AnswerDifference = { readonly at: string; readonly ours: unknown; readonly theirs: unknown }
 
-/** @param slackSeconds by how much times to live may differ */
+/** @param slackSeconds the tolerance for TTLs */
 export function compareAnswers(ours: Answer, theirs: Answer, slackSeconds = 1): readonly AnswerDifference[] {
   const found: AnswerDifference[] = []
   const note = (at: string, one: unknown, other: unknown): void => {
@@ -46,7 +46,7 @@ function steady(body: string): string {
     .join('\n')
 }
 
-/** Sorts lists of nodes in the JSON text itself, so that escapes and the order of members stay part of the comparison. */
+/** Sorts lists of nodes in the JSON text itself, so that escapes and the order of fields are still compared. */
 function inOrder(text: string): string {
   const at = text.indexOf('"nodes":[')
   if (at === -1) return text

@@ -6,9 +6,9 @@ import type { DifferentialRequest } from './request.ts'
 
 export type Generator = {
   readonly random: Random
-  /** The directory that this episode works in: `/e17`. */
+  /** The key directory of this episode (one seeded batch of requests), such as `/e17`. */
   readonly base: string
-  /** Indexes that answers named, for conditions and watches. */
+  /** Store indexes seen in earlier responses, for use as `prevIndex` and `waitIndex`. */
   readonly indexes: number[]
 }
 
@@ -208,7 +208,7 @@ const types = [
   'a/b; c="x"y',
 ]
 
-/** A write whose key may expire at the next sweep. The caller must wait for that. */
+/** A write whose key may expire at once. The caller must wait for the expiry before it compares the servers again. */
 export function shortLivedRequest(generator: Generator): DifferentialRequest {
   const method = pick(generator, ['PUT', 'PUT', 'PUT', 'POST'])
   const condition =
@@ -254,7 +254,7 @@ export function otherRequest(generator: Generator): DifferentialRequest {
   return { method, path, headers: {} }
 }
 
-/** A read that waits. It may be answered from the history at once. */
+/** A watch (`wait=true`). It may be answered at once from the event history. */
 export function watchRequest(generator: Generator): DifferentialRequest {
   const query: Pair[] = [['wait', 'true']]
   if (chance(generator, 0.5)) query.push(['recursive', 'true'])
@@ -279,7 +279,7 @@ const patterns = (generator: Generator): string =>
     `${generator.base}/*/b`,
   ])
 
-/** A request to the auth API, as `root` where that is asked for. */
+/** A request to the auth API, with random credentials. */
 export function authRequest(generator: Generator): DifferentialRequest {
   const kind = pick(generator, ['user', 'user', 'user', 'role', 'role', 'role', 'enable', 'list'])
   const method = pick(generator, ['GET', 'PUT', 'PUT', 'PUT', 'DELETE'])

@@ -1,6 +1,6 @@
 /**
- * Two servers, the same requests, one after the other. Both begin at the same index, so that answers can be compared as
- * they are. An episode works in a directory of its own and can be repeated by its seed.
+ * Sends the same requests to two servers. Both start at the same store index, so their responses compare directly.
+ * An episode is a batch of requests that uses its own key directory and can be reproduced from its seed.
  */
 import { seededRandom } from '@cluster/prelude'
 import type { AllowedDifference } from './allowed.ts'
@@ -29,9 +29,9 @@ export type RunOptions = {
 
 export type RunResult = {
   readonly requests: number
-  /** Lines for a person: each difference that no entry allows, with the requests of its episode. */
+  /** A readable report of each difference that is not in `allowed`, with the requests that preceded it. */
   readonly differences: readonly string[]
-  /** How often each entry of the list was used. */
+  /** How often each allowed difference occurred, by name. */
   readonly used: ReadonlyMap<string, number>
 }
 

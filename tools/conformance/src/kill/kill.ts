@@ -32,7 +32,7 @@ export async function killUnderLoad({ command, seed, kills, writers = 16, say }:
   const random = seededRandom(seed)
   const ledger = new Ledger()
   const wrong: string[] = []
-  // Small, so that snapshots and new segments fall into the time between two kills.
+  // A low snapshot count, so that snapshots and new WAL segments occur between two kills.
   const flags = ['--snapshot-count', '500']
   try {
     for (let kill = 0; kill <= kills && wrong.length === 0; kill += 1) {
@@ -64,7 +64,7 @@ export async function killUnderLoad({ command, seed, kills, writers = 16, say }:
   return { kills, acknowledgements: ledger.acknowledgements, wrong }
 }
 
-/** One request at a time until the server is gone. */
+/** Sends random puts and deletes, one at a time, until the server is killed. */
 async function write(
   server: Server,
   ledger: Ledger,

@@ -5,7 +5,7 @@ export function numberedValue(n: number, fillBytes: number): string {
   return `${n}:${fillBytes}:${'x'.repeat(fillBytes)}`
 }
 
-/** The number in a value; undefined when the value is not whole. */
+/** The sequence number in a value; undefined if the value is torn. */
 export function numberIn(value: string): number | undefined {
   const [, n, length, fill] = /^(\d+):(\d+):(x*)$/.exec(value) ?? []
   return fill === undefined || fill.length !== Number(length) ? undefined : Number(n)
@@ -16,7 +16,7 @@ type KeyHistory = {
   acknowledged: number
   /** The last number that was sent. */
   sent: number
-  /** The acknowledged state is: deleted. */
+  /** Whether the last acknowledged operation was a delete. */
   isDeleted: boolean
   /** A delete was sent and never answered. */
   isDeletePending: boolean

@@ -8,7 +8,7 @@ import type { Bind, ContainerEngine } from '../state.ts'
 
 export const containerEngines: readonly ContainerEngine[] = ['docker', 'podman']
 
-/** Beyond the packages of every machine. Containers are made of busybox. */
+/** Extra Debian packages for machines that run containers. busybox is the base of the lab's images. */
 export const containerPackages = [
   'docker.io',
   'podman',
@@ -34,11 +34,11 @@ export const containerMaskedUnits = [
 export const containerArguments: readonly string[] = ['--system-call-filter=bpf add_key keyctl']
 export const containerEnvironment = { SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' }
 
-/** Where the registry of the lab listens; docker asks there for images of Docker Hub, and of quay.io by its name. */
+/** The address of the lab's image registry, which stands in for both Docker Hub and quay.io. */
 export const registryAddress = hostAddress
 export const registryPort = 80
 
-/** Writes a file of the machine and gives its place on the host. */
+/** Writes a file to bind-mount into the machine, and returns its path on the host. */
 export type WriteBound = (name: string, text: string, mode?: number) => string
 
 /**
@@ -53,7 +53,7 @@ export function engineBinds(
   write: WriteBound,
   examples: string,
 ): readonly Bind[] {
-  // On the host's disk: the machine's own root is an overlay, on which neither engine can lay another one.
+  // Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one.
   const storage = `${names.runtimeFolder}/${name}/containers`
   ensureDirectory(storage)
   const bound = (to: string, text: string, mode?: number): Bind => ({
@@ -113,8 +113,8 @@ const dockerSettings = {
 }
 
 /**
- * docker gives a privileged container every capability there is, and runc fails for one that the machine itself has not.
- * On a host that is a container itself that is CAP_SYS_RESOURCE, number 24.
+ * A runc wrapper that drops CAP_SYS_RESOURCE (bit 24) if the machine lacks it, as when the host is itself a container.
+ * docker requests every capability for a privileged container, and runc fails if one is unavailable.
  */
 const runcHere = `#!/bin/bash
 bounds=$(sed -n 's/^CapBnd:[[:space:]]*/0x/p' /proc/self/status)
@@ -128,7 +128,7 @@ ${['docker.io', 'quay.io']
   .map((prefix) => `[[registry]]\nprefix = "${prefix}"\nlocation = "${registryAddress}"\ninsecure = true\n`)
   .join('')}`
 
-/** A machine of the lab has no controllers of its own, so limits cannot be set. */
+/** A machine of the lab has no cgroup controllers of its own, so resource limits cannot be set. */
 const podmanSettings = `[containers]
 pids_limit = 0
 log_driver = "k8s-file"

@@ -1,5 +1,5 @@
 /**
- * Container images made of plain files, without docker: a gzipped tar for each layer, a configuration and a manifest, all
+ * Container images made of plain files, without docker: a gzipped tar per layer, a configuration and a manifest, all
  * named by their digests. `registry.ts` serves the folder.
  */
 import { execFileSync } from 'node:child_process'
@@ -9,15 +9,15 @@ import { gzipSync } from 'node:zlib'
 
 const docker = 'application/vnd.docker'
 
-/** A file of the registry: its digest and its size are all that others need to know of it. */
+/** A reference to a blob in the image registry. */
 type Blob = { readonly digest: string; readonly size: number }
 
 export type Layer = Blob & {
-  /** The digest of the tar before it was packed. */
+  /** The digest of the uncompressed tar. */
   readonly diffId: string
 }
 
-/** What docker calls the image's configuration. */
+/** The `config` section of a docker image. */
 export type ImageConfig = {
   readonly Env?: readonly string[]
   readonly Cmd?: readonly string[]
@@ -31,7 +31,7 @@ export function storeLayer(store: string, folder: string): Layer {
   return { ...storeBlob(store, gzipSync(tar, { level: 1 })), diffId: digestOf(tar) }
 }
 
-/** Stores an image under a name as a registry knows it: `library/busybox` is what people call busybox. */
+/** Stores an image under its full repository name, such as `library/busybox`, with the tag `latest`. */
 export function storeImage(store: string, name: string, layers: readonly Layer[], config: ImageConfig): void {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const rootfs = { type: 'layers', diff_ids: layers.map(({ diffId }) => diffId) }

@@ -1,6 +1,6 @@
 /**
- * The images of a lab's registry, made of what its root file system has: busybox, and a few lines of shell in place of the
- * program that an image's name promises. They take the same command as the real ones and listen on the same ports.
+ * Stub images for the lab's registry. Each has busybox from the root file system, and a short shell script in place of
+ * the real program, such as nginx. They take the same command as the real ones and listen on the same ports.
  */
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,7 +11,7 @@ import { hostAddress } from '../names.ts'
 import { type ImageConfig, type Layer, storeImage, storeLayer } from './image.ts'
 
 type Image = {
-  /** The program of the image, and what it does. */
+  /** The path of the stub program in the image, and its shell script. */
   readonly program?: readonly [path: string, script: string]
   readonly config: ImageConfig
   readonly withCurl?: boolean
@@ -23,7 +23,7 @@ echo "${page}" > /www/index.html
 trap 'exit 0' TERM INT
 httpd -f -p 80 -h /www & wait`
 
-/** As much of a database as a client sees that does not log in: a port that greets. */
+/** A database stub: it listens on the port and sends a greeting to each client. */
 const greeter = (port: number, greeting: string): string => `trap 'exit 0' TERM INT
 nc -ll -p ${port} -e /bin/echo '${greeting}' &
 wait`
@@ -31,7 +31,7 @@ wait`
 /** Where the lab's load balancer listens, if a scenario starts one. */
 export const balancerPort = 8080
 
-/** Registers this container with a load balancer as Amazon's wants it: each request is signed. */
+/** Registers this container with a load balancer, using AWS SigV4-signed requests as Amazon's ELB requires. */
 const presence = `trap 'exit 0' TERM INT
 while true; do
   curl --silent --show-error --fail --aws-sigv4 "aws:amz:$AWS_REGION:elasticloadbalancing" \\

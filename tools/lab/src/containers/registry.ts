@@ -1,9 +1,9 @@
-/** A registry that is only read from: docker's and podman's requests for images, answered from the folder of `image.ts`. */
+/** A read-only image registry for docker and podman. It serves the folder that `image.ts` writes. */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** A server that is not listening yet. While the folder has a file `hold`, it keeps layers back. */
+/** A server that is not listening yet. Blob downloads stall while the folder has a file named `hold`. */
 export const createRegistry = (store: string): Server =>
   createServer(async (request, response) => {
     const url = request.url ?? '/'

@@ -9,7 +9,7 @@ import { LabError } from '../errors.ts'
 export type Namespace = AsyncDisposable & {
   /** The PID of the process that holds the namespace, for `ip link set … netns PID`. */
   readonly pid: number
-  /** Program and arguments that run a command inside; it keeps the process ID, since each of them only execs the next. */
+  /** Wraps a command in `nsenter` for this namespace. nsenter execs the command, so the PID stays the same. */
   readonly inside: (command: readonly string[]) => readonly [file: string, args: readonly string[]]
   /** Runs a program inside to its end, whatever its exit code. */
   readonly run: (command: readonly string[], timeoutMs?: number) => Promise<CommandResult>

@@ -31,15 +31,15 @@ export type OverlayHost = AsyncDisposable & {
   readonly freeze: () => void
   readonly thaw: () => void
   readonly isRunning: () => boolean
-  /** How it ended, once it has. */
+  /** Resolves with flanneld's exit code or signal when it exits. */
   readonly ended: () => Promise<number | string>
   /** The subnet file's text. */
   readonly subnetEnv: () => string
   /** A variable of the subnet file. */
   readonly variable: (name: string) => string
-  /** Third number of the own subnet: 34 of 10.5.34.0/24. */
+  /** The third octet of this host's subnet: 34 of 10.5.34.0/24. */
   readonly subnetNumber: () => number
-  /** Address of the container: `.2` of the own subnet. */
+  /** Address of the container: `.2` in this host's subnet. */
   readonly containerAddress: () => string
   readonly ping: (to: string, options?: PingOptions) => Promise<PingAnswer>
   /** Runs a command of flanneld inside and gives what it printed. */
@@ -61,7 +61,7 @@ export type OverlayHostOptions = {
   readonly prefix: string
 }
 
-/** A host whose links are there already. */
+/** Creates a host from namespaces that are already linked. flanneld is not started. */
 export function createOverlayHost(options: OverlayHostOptions): OverlayHost {
   const { number, network, container, folder, program, storeUrl, prefix } = options
   const subnetFile = `${folder}/host${number}.env`
@@ -73,7 +73,7 @@ export function createOverlayHost(options: OverlayHostOptions): OverlayHost {
 
   const launch: OverlayHost['launch'] = (more = [], environment = {}) => {
     rmSync(socket, { force: true })
-    // A /run of its own, as on a machine of its own: locks of iptables and the like stay apart.
+    // Each host gets a private /run, so that hosts do not share files such as the iptables lock.
     const script = 'mount -t tmpfs tmpfs /run; mount -t sysfs sysfs /sys; exec "$@"'
     const command = ['unshare', '--mount', 'sh', '-c', script, 'sh', process.execPath, program, ...own, ...more]
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('FLANNELD_'))
@@ -150,7 +150,7 @@ async function isReady(socket: string, running: RunningProgram | undefined): Pro
   return status === 200
 }
 
-/** As docker does with FLANNEL_SUBNET and FLANNEL_MTU. */
+/** Creates `docker0` and attaches the container, as docker does with FLANNEL_SUBNET and FLANNEL_MTU. */
 async function bridge(
   network: Namespace,
   container: Namespace,

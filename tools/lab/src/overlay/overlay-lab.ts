@@ -28,7 +28,7 @@ export const hostNumbers = [1, 2, 3, 4] as const
 export type HostNumber = (typeof hostNumbers)[number]
 
 export type OverlayLab = AsyncDisposable & {
-  /** Holds everything that is a file: the store's data, subnet files, logs. */
+  /** The folder with all of the lab's files: the store's data, subnet files, logs. */
   readonly folder: string
   readonly router: Namespace
   readonly store: OverlayStore
@@ -46,7 +46,7 @@ export const overlayPrograms: Readonly<Record<string, string>> = {
   mount: 'mount',
 }
 
-/** What keeps this host from running an overlay lab on such a store; empty when nothing does. */
+/** The requirements of an overlay lab with this store that the host does not meet; empty if it meets all. */
 export function overlayObstacles(store: StoreKind = 'kvd', facts: HostFacts = hostFacts()): readonly string[] {
   const { platform, isRoot, hasProgram } = facts
   if (platform !== 'linux') return [`the overlay lab makes network namespaces and needs Linux; this is ${platform}`]
@@ -61,7 +61,7 @@ export function overlayObstacles(store: StoreKind = 'kvd', facts: HostFacts = ho
   ]
 }
 
-/** Where a host is reached by the others. */
+/** The public IP address of a host. */
 export const addressOf = (number: HostNumber): string => (number === 4 ? '10.79.0.14' : `10.78.0.1${number}`)
 
 /** Makes namespaces, links and the store; no daemon runs yet. Disposing of it ends and removes all of it. */

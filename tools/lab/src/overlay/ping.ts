@@ -1,4 +1,4 @@
-/** Packets from one namespace to an address, counted by the sender. */
+/** Pings an address from a network namespace, and counts the replies. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { until } from '../until.ts'
@@ -13,7 +13,7 @@ export type PingAnswer = {
 export type PingOptions = {
   /** Total length of the packet in bytes, with "do not fragment"; absent: 84, and fragments are allowed. */
   readonly ipLength?: number | undefined
-  /** How long the answer is waited for. The default of 1 is for callers that ask again, or expect none. */
+  /** How long to wait for the reply. The default of 1 suits callers that retry or expect no reply. */
   readonly timeoutSeconds?: number
 }
 
@@ -32,10 +32,10 @@ export async function ping(
 export type PingCount = { readonly sent: number; readonly received: number }
 
 /**
- * Echo requests every 10 ms; resolves when the first is answered. `stop` gives how many went out before it was called, and
- * how many of these were answered: it waits for those that are on their way.
+ * Sends an echo request every 10 ms, and resolves on the first reply. `stop` waits for replies in flight, then returns
+ * how many requests were sent before the call and how many of those were answered.
  *
- * @throws LabError `lab/timeout` when no answers come, or no more
+ * @throws LabError `lab/timeout` if replies never start, or stop coming
  */
 export async function startPings(from: Namespace, to: string): Promise<{ readonly stop: () => Promise<PingCount> }> {
   const [file, args] = from.inside(['ping', '-n', '-i', '0.01', to])
@@ -69,7 +69,7 @@ export async function startPings(from: Namespace, to: string): Promise<{ readonl
         child.kill('SIGQUIT')
         const count = (): number => Number(/\d+\/(\d+) packets/.exec(said.stderr)?.[1])
         const sent = await until(count, { what: 'the figures of ping', is: (found) => found > 0 })
-        // Answers that pass different processors may overtake each other by a few.
+        // Replies handled on different CPUs can be reordered slightly, so wait for ten more.
         await untilAnswered(sent + 10)
         return { sent, received: new Set(answered().filter((request) => request <= sent)).size }
       } finally {

@@ -7,14 +7,14 @@ export type RunningProgram = {
   /** Sends the signal and waits for the end; SIGKILL follows after a minute. Gives the exit code, or the signal. */
   readonly stop: (signal?: NodeJS.Signals) => Promise<number | string>
   readonly signal: (signal: NodeJS.Signals) => void
-  /** How it ended, once it has. */
+  /** Resolves with the exit code or the signal when the program exits. */
   readonly ended: Promise<number | string>
   readonly hasEnded: () => boolean
-  /** Everything that it has written so far, this time and before. */
+  /** The content of the log file, including the output of earlier runs. */
   readonly log: () => string
 }
 
-/** Starts it with its output appended to a file. */
+/** Starts a program with its output appended to `logFile`. */
 export function startProgram(
   [file, args]: readonly [file: string, args: readonly string[]],
   logFile: string,

@@ -1,4 +1,4 @@
-/** From which address a datagram comes, as its receiver sees it. */
+/** Finds the source address of a UDP datagram as its receiver sees it, after any NAT. */
 import { spawn } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
 import { LabError } from '../errors.ts'
@@ -37,7 +37,7 @@ export type Datagram = {
   readonly joinedThrough?: string
 }
 
-/** The source address that arrives; rejects when nothing arrives within half a minute of the sending. */
+/** Sends a datagram, and returns the source address that the receiver sees. Rejects if nothing arrives in 30 s. */
 export async function seenSource({ from, source = '', to, address, joinedThrough }: Datagram): Promise<string> {
   const group = joinedThrough === undefined ? '' : address
   const [file, args] = to.inside([process.execPath, '-e', receiver, group, joinedThrough ?? ''])

@@ -14,17 +14,17 @@ export type OverlayStore = AsyncDisposable &
     readonly api: 'v2' | 'v3'
     /** SIGKILL, as a power cut. */
     readonly kill: () => Promise<void>
-    /** Starts it again on what it had written; resolves when it answers. */
+    /** Restarts the store with its existing data; resolves when it is healthy. */
     readonly start: () => Promise<void>
-    /** Removes what it has written; call it between `kill` and `start`. */
+    /** Deletes the store's data directory. Call it between `kill` and `start`. */
     readonly forget: () => Promise<void>
     readonly log: () => string
   }
 
-/** Where the hosts find it. */
+/** The URL at which the lab's hosts reach the store. */
 export const overlayStoreUrl = 'http://10.78.0.254:2379'
 
-/** Starts a store in a namespace that has the address of `url`; its files are in a folder of their own in this one. */
+/** Starts a store in `network`, which must have the address of `url`. Its files go into `labFolder`/store. */
 export async function startOverlayStore(
   network: Namespace,
   program: StoreProgram,

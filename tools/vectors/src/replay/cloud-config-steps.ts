@@ -4,7 +4,7 @@ import { goQuote } from '@cluster/go-text'
 import { encodeText } from '@cluster/unit-file'
 import { objectsIn, type RecordedCase } from '../recorded-cases.ts'
 
-/** The original looks for masks of these four in every run. */
+/** Whether the unit is one of the four services that coreos-cloudinit tries to unmask in every run. */
 export const isOwnService = (unit: string): boolean => /^(etcd2?|fleet|locksmithd)\.service$/.test(unit)
 
 /**
@@ -61,7 +61,7 @@ const isPasswordOf = (
   user: string,
 ): step is Extract<ProvisioningStep, { kind: 'set-password' }> => step?.kind === 'set-password' && step.user === user
 
-/** The original writes the password there, and quotes around the comment. */
+/** Adapts our useradd arguments to coreos-cloudinit's, which passes the password hash and quotes the comment. */
 const recordedArguments = (words: readonly string[], hash: string): readonly string[] =>
   words.map((word, index) => {
     if (words[index - 1] === '--password') return hash

@@ -8,7 +8,7 @@ import { get, type Member, untilInStep } from './member.ts'
 import { expand, type Variables } from './template.ts'
 import { pause } from './waiting.ts'
 
-/** The differences of all steps; each place begins with the number of its step. */
+/** Replays a script of commands, and returns the differences. Each `at` begins with the step number. */
 export async function playCommandScript(
   script: RecordedCase,
   command: readonly string[],
@@ -101,7 +101,7 @@ type Running = {
 
 const stepLimitMs = 200_000
 
-/** On a busy machine, a command needs longer than the recorded pause to start or to print. What it did is judged later. */
+/** Waits up to 40 s for `isReady`, because on a busy host a command needs longer than the recorded pause. */
 async function giveTime({ child }: Running, isReady: () => boolean | Promise<boolean>): Promise<void> {
   for (let looks = 0; looks < 400 && child.exitCode === null && !(await isReady()); looks += 1) await pause(100)
 }

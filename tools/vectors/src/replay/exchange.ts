@@ -1,4 +1,4 @@
-/** One HTTP exchange of a script, sent as it is written there, bytes and all. */
+/** Sends one HTTP request of a recorded script, byte for byte, and collects the response. */
 import { type Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request as sendRequest } from 'node:http'
 import { isRecorded, objectIn, type RecordedCase } from '../recorded-cases.ts'
 import { expand, type Variables } from './template.ts'

@@ -22,11 +22,11 @@ export type FleetAnswer = {
 
 export type FleetCluster = AsyncDisposable & {
   readonly cluster: TestCluster
-  /** A request as recorded. */
+  /** Sends a recorded request to the API, and returns the response. */
   readonly ask: (request: RecordedCase) => Promise<FleetAnswer>
   /** Lets time pass, once the requests that are on their way have been answered. */
   readonly passTime: (ms: number) => Promise<void>
-  /** As fleetctl opens it; time passes while it waits. */
+  /** Opens fleetctl's API client, with the recorded endpoints redirected to this cluster. */
   readonly open: AnyWorld['openFleet']
   /** The step with this cluster's names in place of the templates. */
   readonly filledIn: <Value>(recorded: Value) => Value
@@ -40,7 +40,7 @@ const storeAddress = '127.0.0.1:1'
 /** The recorded settings: fleet's TTL, and a daemon stops its units when it stops. */
 const config = { agentTtlSeconds: 30, drainOnStop: true }
 
-/** @param pageSize entries on a page of the third machine, where the case says so */
+/** @param pageSize the API page size (`token_limit`) of the third machine, if the case sets one */
 export async function openFleetCluster(pageSize: number | undefined): Promise<FleetCluster> {
   const cluster = await startCluster({ size: 3, metadata, config })
   const third = cluster.machine(2)
@@ -64,7 +64,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   )
   names.set('{{version}}', '1.0.0')
   names.set('{{etcd}}', storeAddress)
-  // One thing at a time, so that the speed of the host's sockets decides nothing.
+  // Requests and clock advances are serialized, so that results do not depend on the speed of the host's sockets.
   let last: Promise<unknown> = Promise.resolve()
   const inTurn = <Value>(work: () => Promise<Value>): Promise<Value> => {
     const done = last.then(work)

@@ -1,4 +1,4 @@
-/** Plays a recorded dialogue with a cluster: requests to the API, changes in the store, and what the store holds then. */
+/** Replays a recorded fleet script against a test cluster: API requests, store changes, and store dumps. */
 
 import { type AnyWorld, createComputer, fleetctlWith } from '@cluster/fleetctl/test-support'
 import type { KvEntry } from '@cluster/kv'
@@ -10,7 +10,7 @@ import { type FleetAnswer, type FleetCluster, openFleetCluster } from './fleet-c
 /** Our deliberate deviations and their results, by case name and 1-based step number. */
 export type StepDeviations = Readonly<Record<string, { readonly because: string; readonly found: object }>>
 
-/** The differences of all steps but those that are known; each place begins with the number of its step. */
+/** Replays a script, and returns the differences not listed in `deviations`. Each `at` begins with the step number. */
 export async function playFleetScript(
   script: RecordedCase,
   deviations: StepDeviations,
@@ -128,7 +128,7 @@ async function compareCommand(
   )
 }
 
-/** Machines may be swapped between units of such a step. */
+/** For steps marked `unordered`: sorts the lines and masks machine names, because placement may differ. */
 const sortLines = (text: unknown): string =>
   String(text)
     .replaceAll(/\b[0-9a-f]{8}\.\.\.(\/[\d.]+)?/g, 'MACHINE')
@@ -141,7 +141,7 @@ const shownText = (text: string): string =>
     .replaceAll(/^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d (WARN|INFO) \S+:/gm, '{{logtime}} $1 {{src}}:')
     .replace(/^fleetctl version \S+$/m, 'fleetctl version 1.0.0')
 
-/** What is recorded as a dropped connection may be an answer: docs/rules/fleet.md trap 14. */
+/** Compares a response. Where fleet dropped the connection, ours must answer 404: docs/rules/fleet.md trap 14. */
 function judge(expected: RecordedCase, { status, headers, text }: FleetAnswer): readonly Difference[] {
   if (expected['connectionClosed'] === true) return differences({ status: 404 }, { status })
   // `Content-Length` is compared only if the bodies are equal.
@@ -183,7 +183,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
   }
 }
 
-/** What to ask the API for a condition of `await`, and whether an answer meets it. */
+/** For a step's `await` condition: the API path to poll, and a predicate for the response. */
 export function awaited({ unit, state, count, absent, ...fields }: RecordedCase): {
   readonly path: string
   readonly holds: (text: string) => boolean
@@ -215,7 +215,7 @@ async function act({ cluster }: FleetCluster, deed: string): Promise<void> {
   else throw new Error(`the script wants something that nobody can do: ${deed}`)
 }
 
-/** `freeze`, `thaw`, or a request to etcd as recorded. */
+/** Applies a recorded action to the model store: `freeze`, `thaw`, or an etcd v2 PUT or DELETE. */
 async function changeStore({ cluster }: FleetCluster, request: string, form: RecordedCase): Promise<void> {
   const { store } = cluster
   if (request === 'freeze') return store.freeze()

@@ -12,9 +12,9 @@ import { additions, prefix, withoutReport } from './fleet-script.ts'
 
 type Write = {
   readonly method: string
-  /** Under the prefix. */
+  /** The key, relative to fleet's prefix. */
   readonly key: string
-  /** `''`: none. */
+  /** The write's precondition, such as `prevExist=true`; empty if it has none. */
   readonly condition: string
   readonly value: string
   readonly ttlSeconds?: number | undefined
@@ -23,7 +23,7 @@ type Write = {
 /** The writes of each phase, in order. */
 export type Phases = ReadonlyMap<string, readonly Write[]>
 
-/** Writes that were recorded and did something. */
+/** The successful writes among a phase's recorded requests. */
 function recordedWrites(phase: RecordedCase): readonly Write[] {
   return objectsIn(phase, 'requests').flatMap(({ method, path, status, form }) => {
     if (method === 'GET' || Number(status) >= 400) return []
@@ -35,7 +35,7 @@ function recordedWrites(phase: RecordedCase): readonly Write[] {
   })
 }
 
-/** The machine as the recording calls it. */
+/** Replaces the first machine's ID and address with the recording's placeholders. */
 const named = (text: string): string => text.replaceAll(idOf(0), '{{m1}}').replaceAll('10.0.0.1', '{{m1.ip}}')
 
 /** Reports missing writes, extra writes, and a different order. */
@@ -43,7 +43,7 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
   const name = textIn(phase, 'phase')
   const ours = phases.get(name)
   if (ours === undefined) return [{ at: 'phase', expected: name, actual: 'nobody knows how to get there' }]
-  // The lease and the machine's key are renewed all the time, also beside what is asked for.
+  // The engine's lease and the machine's key are renewed in every phase, so only idle phases compare these writes.
   const isBeat = ({ key, condition }: Write): boolean =>
     (key.startsWith('/lease/') && condition === 'revision') ||
     (key.endsWith('/object') && condition === 'prevExist=true')
@@ -82,7 +82,7 @@ const otherLifetimes = (recorded: readonly Write[], ours: readonly Write[]): rea
     return other === undefined ? [] : [{ at: `time to live of ${key}`, expected, actual: other.ttlSeconds }]
   })
 
-/** A condition where fleet has none does no harm. */
+/** Drops our write's precondition if fleet's same write has none, because an extra precondition is harmless. */
 const loosened = (write: Write, recorded: readonly Write[]): Write =>
   recorded.some(({ method, key, condition }) => method === write.method && key === named(write.key) && condition === '')
     ? { ...write, condition: '' }

@@ -8,7 +8,7 @@ import { expand, type Variables } from './template.ts'
 import { pause, within } from './waiting.ts'
 
 /**
- * The differences of all steps; each place begins with the number of its step.
+ * Replays a script of HTTP requests, and returns the differences. Each `at` begins with the step number.
  *
  * Some scripts set a TTL of one second, and assume that the next requests take no time. If such a script fails and the
  * machine was measurably too slow, it is run again.
@@ -61,7 +61,7 @@ async function playOnce(script: RecordedCase, baseUrls: readonly string[]) {
       }
       if (method !== undefined) askingMs += performance.now() - beganMs
     }
-    // A key that ends a second late shows a negative TTL in its event.
+    // A negative TTL in an event means that the key expired at least a second late.
     const wasSlow = askingMs > slowMs || [...pending.values()].some(({ text }) => text().includes('"ttl":-'))
     for (const one of pending.values()) if (!one.isEnded()) one.abort()
     for (const request of objectsIn(script, 'cleanup')) await ignoring(exchange(stage, baseUrl, request))
@@ -217,8 +217,8 @@ function judge({ variables }: Stage, step: RecordedCase, seen: Seen): readonly D
 }
 
 /**
- * The answer to a member that is added twice depends on the clock (docs/rules/etcd-v2.md §3.1): its ID is made of its URLs
- * and the second. Recorded was the same second; a busy machine may reach the next one first.
+ * Adding a member twice fails with "ID exists" within the same second, as recorded, and with "peerURL exists" later,
+ * because the ID hashes the URLs and the time (docs/rules/etcd-v2.md §3.1). A busy host may give the second error.
  */
 function inALaterSecond(response: RecordedCase): readonly RecordedCase[] {
   const body = objectIn(response, 'body')

@@ -1,4 +1,4 @@
-/** Plays a recorded dialogue of fleetctl on real machines: the built program, with ssh, systemctl and journalctl. */
+/** Replays a recorded fleetctl script on lab machines: the built program, with ssh, systemctl and journalctl. */
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fleetSocket, type Lab, unixRequest, until } from '@cluster/lab/machines'
@@ -12,7 +12,7 @@ import { pause } from './waiting.ts'
 /** Where the commands run. */
 const folder = '/tmp/script'
 
-/** The differences of all steps but those that are known; each place begins with the number of its step. */
+/** Replays a script, and returns the differences not listed in `deviations`. Each `at` begins with the step number. */
 export async function playOnMachines(
   { lab, templates }: SshMachines,
   script: RecordedCase,
@@ -35,7 +35,7 @@ export async function playOnMachines(
       return unknownOf(seen, deviations[`${script['name']} ${index + 1}`])
     }
     let other = await play()
-    // The recording does not wait for global units or for lines of a journal. These commands change nothing.
+    // Retry `status` and `journal`, which are read-only: the script does not wait for global units or journal lines.
     const onlyLooks = wordsOf(step).some((word) => word === 'status' || word === 'journal')
     for (let tries = 0; other.length > 0 && onlyLooks && tries < 10; tries++) {
       await pause(1000)
@@ -53,7 +53,7 @@ const follows = (step: RecordedCase): boolean => wordsOf(step).some((word) => /^
 function filledIn(step: RecordedCase, templates: SshMachines['templates']): RecordedCase {
   const values = new Map(templates)
   const text = JSON.stringify(step)
-    // Some steps have the beginning or the end of the recorded machine's ID in plain digits.
+    // Some steps contain part of the recorded machine ID literally, instead of as a placeholder.
     .replaceAll('"2b"', `"${values.get('{{m2}}')?.slice(0, 3)}"`)
     .replaceAll(/\.short\}\}[0-9a-f]{24}/g, '}}')
   return JSON.parse(text.replaceAll(/\{\{[\w.]+\}\}/g, (template) => values.get(template) ?? template))
@@ -108,7 +108,7 @@ const variations: readonly (readonly [RegExp, string])[] = [
   [/ since .*; .*/g, ' since {{ts}}; {{ago}}'],
   [/Main PID: \d+/g, 'Main PID: {{pid}}'],
   [/^ +(Tasks:|Memory:|CPU:|[├└]─).*\n/gm, ''],
-  // The log below a status also has the lines of earlier scripts.
+  // Mask the log lines that `status` prints, because they include lines from earlier scripts.
   [/\n\n(?:\{\{ts\}\} (\S+) .*\n)+/g, '\n\n{{log of $1}}\n'],
   [/The authenticity of host '([^ ']+).*?fingerprint is (\S+)\.\n.*?\)\? /gs, '{{asks about $1 $2}}\n'],
   [/@+\n@ +WARNING: ([A-Z ]+)!.*?(?=Host key verification failed)/gs, '{{$1}}\n'],

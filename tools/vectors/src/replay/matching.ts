@@ -3,7 +3,7 @@ import { isRecorded } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 import { expand, type Variables } from './template.ts'
 
-/** Every place where `actual` is not what the pattern asks for; the order of an object's members counts. */
+/** Every place where `actual` is not what the pattern asks for; the order of an object's fields matters. */
 export function mismatches(
   expected: unknown,
   actual: unknown,
@@ -73,7 +73,7 @@ function fits(matcher: string, wanted: unknown, actual: unknown, variables: Vari
 
 const sameNumber = (actual: unknown, wanted: number): boolean => actual === wanted || actual === String(wanted)
 
-/** Whether each pattern has an item of its own: augmenting paths, so that a loose pattern takes no strict one's item. */
+/** Whether patterns and items can be paired one to one. Uses bipartite matching, as a greedy choice could fail. */
 function canPair(patterns: readonly unknown[], items: readonly unknown[], variables: Variables): boolean {
   if (patterns.length !== items.length) return false
   const fitting = patterns.map((pattern) =>

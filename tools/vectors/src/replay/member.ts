@@ -26,7 +26,7 @@ export type Member = AsyncDisposable & {
 const startLimitMs = 120_000
 
 /**
- * Starts the members that a script wants, with etcd's flags, and waits until they have published themselves and answer for auth.
+ * Starts the members that a script needs, and waits until they have published their URLs and serve the auth API.
  * Disposing of the first one removes the folder that they share.
  */
 export async function startMembers(command: readonly string[], script: RecordedCase): Promise<readonly Member[]> {
@@ -36,7 +36,7 @@ export async function startMembers(command: readonly string[], script: RecordedC
   try {
     const options = { command, folder, startLimitMs, until: 'published' } as const
     const count = Number(script['cluster'] ?? script['members'] ?? 1)
-    // A script that takes the majority away waits until its writes time out.
+    // A destructive script breaks the quorum and waits for writes to time out, so it keeps the short default timeouts.
     const flags = script['destructive'] === true ? [] : count === 1 ? patientAlone : patientTogether
     const servers =
       count === 1 ? [await startServer({ ...options, flags })] : await startCluster(count, { ...options, flags })
@@ -72,7 +72,7 @@ export async function untilInStep(members: readonly Member[]): Promise<void> {
   }
 }
 
-/** By client URL. */
+/** The member IDs, by client URL. */
 async function memberIds(clientUrl: string): Promise<ReadonlyMap<string, string>> {
   const { text } = await get(clientUrl, '/v2/members')
   const parsed: unknown = JSON.parse(text)
@@ -84,7 +84,7 @@ async function memberIds(clientUrl: string): Promise<ReadonlyMap<string, string>
   )
 }
 
-/** One plain GET, to its end. */
+/** Sends a GET and reads the whole response. */
 export async function get(
   baseUrl: string,
   path: string,

@@ -1,5 +1,5 @@
 /**
- * What a recorded overlay and a running one have in common, with the machine's own choices replaced by the recorded
+ * Normalizes the state of a recorded or a running overlay for comparison. Values that vary between runs become
  * placeholders: `10.5.<N>.x` is the subnet of host N, `<vtepmacN>` the MAC of its device. Pure.
  */
 import { isRecorded, objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
@@ -21,7 +21,7 @@ export type KernelFacts = {
   readonly forwarding: readonly string[]
 }
 
-/** As `ip -json` and `bridge -json` print them; recorded and seen alike. */
+/** A host's network state, recorded or live, as `ip -json` and `bridge -json` print it. */
 export type SeenKernel = {
   /** Flannel's devices only. */
   readonly links: readonly RecordedCase[]
@@ -30,7 +30,7 @@ export type SeenKernel = {
   readonly forwarding: readonly RecordedCase[]
 }
 
-/** The facts of a recorded phase. Stale entries of a peer's former MAC are left out: they should be gone in ours. */
+/** The facts of a recorded phase. FDB entries for a peer's former MAC are dropped: our flanneld removes them. */
 export function recordedFacts(phase: RecordedCase): OverlayFacts {
   const hosts = Object.entries(objectIn(phase, 'state')).map(([host, state]) => {
     const seen = isRecorded(state) ? state : {}
@@ -58,7 +58,7 @@ export function recordedFacts(phase: RecordedCase): OverlayFacts {
   }
 }
 
-/** Leases as facts; a value that is no JSON stays a text. `PublicIPv6: null` and `VNI` may be there or not. */
+/** Normalizes lease keys for comparison. JSON values are parsed; `VNI` and `PublicIPv6: null` are ignored. */
 export const keyFacts = (
   keys: readonly { readonly key: string; readonly ttl: number | undefined; readonly value: string }[],
 ): OverlayFacts['keys'] =>
@@ -88,7 +88,7 @@ const withoutOptional = (value: unknown): unknown =>
       )
     : value
 
-/** What the kernel holds, as lines that say no more than what must match. */
+/** Renders a host's network state as sorted lines with only the fields that must match. */
 export function kernelFacts({ links, routes, neighbours, forwarding }: SeenKernel): KernelFacts {
   return {
     links: links.map(linkFact).sort(),
@@ -111,7 +111,7 @@ function linkFact(link: RecordedCase): string {
   const { id, local, port, learning } = objectIn(info, 'info_data')
   const { flags } = link
   const state = Array.isArray(flags) && flags.includes('UP') ? 'up' : 'down'
-  // `ip -json addr` calls them addr_info, the records addrs.
+  // Addresses are `addr_info` in `ip -json addr`, and `addrs` in the recordings.
   const addresses = [...objectsIn(link, 'addrs'), ...objectsIn(link, 'addr_info')]
     .filter(({ family }) => family === 'inet')
     // The prefix length of a tun address is ignored. Since release 0.17 it is /32 with a separate route; a wider prefix

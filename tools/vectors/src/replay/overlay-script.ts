@@ -25,17 +25,17 @@ import {
 
 export type OverlayPrograms = { readonly flanneld: string; readonly kvd: string }
 
-/** What was found in each phase, by its name. */
+/** The differences found in each phase, by phase name. */
 export type PlayedPhases = ReadonlyMap<string, readonly Difference[]>
 
 const prefix = '/coreos.com/network'
 const device = /^flannel/
-/** The records allow two seconds to a change; a busy machine takes longer. */
+/** How long a change may take to show. The recordings allow two seconds, but a busy host needs longer. */
 const settleLimitMs = 60_000
 /** MAC of the peers that exist only as keys. */
 const syntheticMac = '02:00:0a:4e:00:28'
 
-/** Plays one recorded file on that store, or on our kvd. A phase that fails ends the play: the later ones start from its end. */
+/** Replays one recorded file on `store` (default: kvd). Stops if a phase throws, because later phases build on it. */
 export async function playOverlay(
   script: RecordedCase,
   programs: OverlayPrograms,
@@ -83,7 +83,7 @@ async function playPhase(
   const found = [...(await act(stage, phase))]
   const wanted = wantedFacts(phase, phases)
   found.push(...(await settled(async () => differences(wanted, await look(stage, wanted)))))
-  // The udp tunnel has its peers in the daemon: the kernel does not show when it has heard of one.
+  // Pings are retried too: the udp backend keeps its peers in the daemon, so kernel state does not show it is ready.
   for (const [index, recorded] of objectsIn(phase, 'pings').entries()) {
     const compare = async () =>
       differences(pingWanted(recorded), await pingSeen(stage.lab, recorded), `pings[${index}]`)
@@ -155,7 +155,7 @@ async function act(stage: Stage, phase: RecordedCase): Promise<readonly Differen
   }
 }
 
-/** Peers that exist only as keys: those of the phase, and no others. */
+/** Writes the leases of the phase's synthetic peers, which exist only as keys, and deletes those of other phases. */
 async function synthesize(lab: OverlayLab, phase: RecordedCase): Promise<readonly Difference[]> {
   const wanted = objectsIn(phase, 'etcd').filter((one) => isSynthetic(textIn(one, 'key')))
   await removeSynthetic(
@@ -242,7 +242,7 @@ async function lookAtKernel(host: OverlayHost, names: ReadonlyMap<string, string
     neighbours: neighbours.filter(isOurs),
     forwarding: forwarding.filter(isOurs),
   }
-  // Lines are sorted as the records are: by the placeholders.
+  // Insert the placeholders before sorting, so that the order matches the recordings.
   return kernelFacts(withPlaceholders(seen, names))
 }
 

@@ -1,4 +1,4 @@
-/** Configurations and their changes, as the raft sets write them: members are numbers, empty lists are left out. */
+/** Converts Raft configurations to and from the recorded form, in which IDs are numbers and empty lists are omitted. */
 import { type Configuration, type ConfigurationChange, emptyConfiguration, type MemberChange } from '@cluster/raft'
 import type { RecordedCase } from '../recorded-cases.ts'
 

@@ -1,7 +1,7 @@
 /**
- * Members of a Raft cluster with disks and a network that do what a recorded command says, and nothing else. How a
- * driver goes through a `Ready` is part of the recording: all of it at once (`whole`, `single`), or disk and state machine
- * at their own pace (`async`).
+ * A simulated Raft cluster whose members, disks and network act only on recorded commands. The recording's `driver`
+ * setting says how a `Ready` is processed: all at once (`whole`, `single`), or with disk writes and applies completing
+ * separately (`async`).
  */
 import { assert } from '@cluster/prelude'
 import {
@@ -22,7 +22,7 @@ type Disk = {
   hardState: HardState
   /** The state machine: its last applied entry, and the membership at that point. */
   state: Snapshot
-  /** The log; the first one may be behind the state machine. */
+  /** The log. It may start with entries that the state machine has already applied. */
   entries: readonly Entry[]
 }
 
@@ -31,11 +31,11 @@ export type Machine = {
   disk: Disk
   /** Undefined while the member is down. */
   raft: Raft | undefined
-  /** Its disk hangs: no `Ready` is taken. */
+  /** Whether the member's disk is stalled, so that no `Ready` is processed. */
   isHeld: boolean
   boots: number
   readonly readData: Map<number, string>
-  /** Driver `async`: what the disk and the state machine have not done yet. */
+  /** For the `async` driver: the `Ready`s not yet persisted (`writes`) and not yet applied (`batches`). */
   writes: Ready[]
   batches: Ready[]
 }
@@ -178,8 +178,8 @@ export class RaftWorld {
     machine.writes = []
     machine.batches = []
     machine.readData.clear()
-    // The first draw numbers the reads, anew after each start. The others are election timeouts, which never end: only
-    // commands begin elections here.
+    // The first random number seeds the read IDs, and differs for each boot. The later ones make election timeouts
+    // infinite, so that only recorded commands start elections.
     const draws = [machine.boots / 10_000]
     const random = { next: () => draws.shift() ?? Number.POSITIVE_INFINITY }
     machine.raft = new Raft({
@@ -207,7 +207,7 @@ export class RaftWorld {
   #takeReady(machine: Machine): boolean {
     const { raft } = machine
     if (raft === undefined) return false
-    // The recorded core asks for a snapshot when it needs one, and gets the state of that moment.
+    // etcd's Raft fetches a snapshot of the current state on demand. Emulate that by refreshing ours before each Ready.
     const { applied, firstIndex } = raft.status
     if (applied >= firstIndex - 1) raft.compact(raft.snapshotAt(applied, noData), firstIndex - 1)
     const ready = raft.ready()
@@ -304,7 +304,7 @@ const assertEnds = (round: number): void => assert(round < roundsMax, 'the membe
 function compact({ disk }: Machine, raft: Raft, upTo: number): void {
   const last = Math.min(upTo, disk.state.index)
   if (last < raft.status.firstIndex) return
-  // The entry at the end stays on the disk: its term is needed after a restart.
+  // The last compacted entry stays on disk, because its term is needed after a restart.
   disk.entries = disk.entries.filter(({ index }) => index >= last)
   raft.compact(disk.state, last)
 }

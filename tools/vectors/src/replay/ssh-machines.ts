@@ -1,5 +1,5 @@
 /**
- * Three machines of the lab as the recordings of fleetctl had them: systemd, sshd, the user `core`, fleetd on its socket
+ * Three lab machines set up as for the fleetctl recordings: systemd, sshd, the user `core`, fleetd on its socket
  * and on port 49153, and an ssh-agent on the first.
  */
 import {
@@ -15,7 +15,7 @@ import {
 
 export type SshMachines = AsyncDisposable & {
   readonly lab: Lab
-  /** The templates of the recordings with their values here. A value comes before those that are a part of it. */
+  /** The recordings' placeholders and their values in this lab. A value is listed before its substrings. */
   readonly templates: readonly (readonly [template: string, value: string])[]
 }
 
@@ -31,7 +31,7 @@ export const personEnvironment = {
   SSH_ASKPASS_REQUIRE: 'force',
 }
 
-/** Prints the public key. The person is root, so sudo has nothing to do; the machines have none. */
+/** Sets up the user's ssh-agent and prints the public key. Adds a stub `sudo`, because the machines have none. */
 const personSetUp = `cd /usr/local/sbin
 printf '#!/bin/sh\\nprintf %%s "$1" >&2; echo "$ANSWER"\\n' >answer
 printf '#!/bin/sh\\nexec "$@"\\n' >sudo
@@ -51,7 +51,7 @@ mkdir -p /run/sshd
 systemd-run -q -p Type=notify /usr/sbin/sshd -D -h /run/host-key -o PasswordAuthentication=no -o KexAlgorithms=ecdh-sha2-nistp256
 cat /run/host-key.pub`
 
-/** Boots them, as the lab `CLUSTER_LAB_NAME` or `vectors`. */
+/** Boots the three machines in a lab named `CLUSTER_LAB_NAME` (default: `vectors`). */
 export async function openSshMachines(): Promise<SshMachines> {
   const names = labNames(process.env, 'vectors')
   const configuration = ['agent_ttl = "30s"', 'insecure_allow_network = true']

@@ -1,6 +1,6 @@
-/** Texts of a script with places that only a run can fill. Form: tools/vectors/README.md. */
+/** Expands the `{{name}}` placeholders in recorded scripts. Format: tools/vectors/README.md. */
 
-/** What a run knows: numbers and texts by name. `index` is the store's index when the script began. */
+/** The values of the placeholders, by name. `index` is the store's index when the script began. */
 export type Variables = ReadonlyMap<string, string | number>
 
 /** The text with `{{name}}`, `{{name+3}}` and `{{index20+3}}` (20 digits) filled in; unknown names stay. */

@@ -1,8 +1,8 @@
-/** Pauses and limits of a script. Scripts speak to running programs, so their time is the real one. */
+/** Sleeps in real time, because scripts are replayed against running programs. */
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** The work's result, or a failure that says what did not come in time. */
+/** Resolves with the result of `work`, or rejects after `limitMs` with an error that names `what`. */
 export async function within<Value>(work: Promise<Value>, limitMs: number, what: string): Promise<Value> {
   let timer: ReturnType<typeof setTimeout> | undefined
   const late = new Promise<never>((_, reject) => {

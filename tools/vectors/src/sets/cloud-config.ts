@@ -1,6 +1,6 @@
 /**
  * Recorded from coreos-cloudinit 1.14.0: a document and a machine → what was understood, findings, steps and files.
- * What applying does is replayed on files in memory.
+ * The steps are applied to files in memory.
  */
 import { createHash } from 'node:crypto'
 import { gunzipSync } from 'node:zlib'
@@ -33,7 +33,7 @@ function compare(recorded: RecordedCase): readonly Difference[] {
   const isRefused = plan.findings.some(({ severity }) => severity === 'error')
   // For these YAML forms, both accepting and refusing are correct.
   if (recorded['npmYaml'] === (isRefused ? 'refuses' : 'accepts')) return []
-  // An address that the machine lacks is an error of ours, where the original writes nothing in its place.
+  // If the machine lacks an address, we report an error and the original substitutes '', so skip comparing `config`.
   const hasAddresses = !plan.findings.some(({ kind }) => kind === 'unknown-address')
   return [
     ...differences(expected['kind'], plan.kind, 'kind'),
@@ -81,7 +81,7 @@ function machineOf(recorded: RecordedCase): TargetMachineFacts {
   }
 }
 
-/** As it was recorded: long texts by their hash, bytes as base64, numbers that JSON lacks by their names. */
+/** Converts a value to the recorded form: long strings as a hash, bytes as base64, NaN and infinities by name. */
 function shown(value: unknown): unknown {
   if (typeof value === 'string') {
     if (/[\udc80-\udcff]/u.test(value)) return { base64: Buffer.from(encodeText(value)).toString('base64') }
@@ -112,7 +112,7 @@ const isSameMessage = (finding: CloudConfigFinding, message: string): boolean =>
 
 const isUnnamed = (message: unknown): boolean => String(message).startsWith('unrecognized key "%!s(')
 
-/** The original looks for lines by their text: where it finds none, it says 0. */
+/** Compares validation findings. A recorded line 0 matches any line: the original could not locate the key. */
 function reportDifferences(expected: RecordedCase, findings: readonly CloudConfigFinding[]): readonly Difference[] {
   if (!Object.hasOwn(expected, 'report')) return []
   const report = objectsIn(expected, 'report')
@@ -120,7 +120,7 @@ function reportDifferences(expected: RecordedCase, findings: readonly CloudConfi
     // Messages without a key name go last, because they can match several of our findings.
     .sort((one, other) => Number(isUnnamed(one['message'])) - Number(isUnnamed(other['message'])))
   const hasError = findings.some(({ severity }) => severity === 'error')
-  // The original could not read the document: its words and lines are those of its parser.
+  // The original could not parse the document. Its message is specific to its parser, so any error of ours matches.
   if (report.some(({ message }) => String(message).startsWith('incorrect type for ""')))
     return differences(true, hasError, 'report')
   const left = findings.filter(({ kind }) => !ownKinds.includes(kind))
@@ -160,7 +160,7 @@ function appliedDifferences(
   if (isOnlyRead) return []
   const steps = recordedSteps(plan.steps, objectIn(recorded, 'http'))
   const wanted = objectsIn(expected, 'steps').filter(({ unmask }) => !isOwnService(String(unmask)))
-  // The machine refused a step: what was done until then is the beginning of the plan.
+  // A step failed during the recording, so the recorded steps must be a prefix of our plan.
   if (Object.hasOwn(expected, 'applyError')) return differences(wanted, steps.slice(0, wanted.length), 'steps')
   return [
     ...differences(wanted, steps, 'steps'),

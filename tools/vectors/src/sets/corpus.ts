@@ -1,11 +1,11 @@
-/** Real unit files with what fleet makes of them: every file renders as it was read, options and hash agree. */
+/** Real unit files: each must round-trip byte for byte, and its option count and hash must match fleet's. */
 import { encodeText, hashOptions, parseUnitFile, readOptions, renderUnitFile } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { isRecorded, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { sha256 } from '../recorded-units.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
 
-/** Every JSON file with a list of `files` that have a `sha256`; the files themselves lie in `files/` beside it. */
+/** One case per entry of each JSON manifest (`files` with a `sha256`). The unit files are in `files/` next to it. */
 export const corpus: VectorSet = {
   name: 'corpus',
   cases: (folder) =>

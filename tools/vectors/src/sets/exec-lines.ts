@@ -14,7 +14,7 @@ import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-
 import { commandDifferences, messageDifferences, recordedMachine } from '../recorded-units.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
 
-/** Files whose cases have `value`, and `environment` with `argv`, or not: then `commands` or `loadState`. */
+/** Cases give an Exec line as `value`, and expect either parsed `commands` or the `argv` under an `environment`. */
 export const execLines: VectorSet = {
   name: 'exec-lines',
   cases: (folder) => [
@@ -45,14 +45,14 @@ function compareLine(recorded: RecordedCase): readonly Difference[] {
   ]
 }
 
-/** `null`: the unit loads, but an argument is not UTF-8 and the bus cannot show it. */
+/** Compares commands. A recorded `null` means that D-Bus could not return them because an argument is not UTF-8. */
 function shownCommands(expected: unknown, commands: readonly ExecCommand[]): readonly Difference[] {
   if (expected !== null) return commandDifferences(expected, commands, 'commands')
   const isHidden = commands.some(({ argv }) => argv.some((word) => /\p{Cs}/u.test(word)))
   return isHidden ? [] : differences(null, commands, 'commands')
 }
 
-/** What systemd gives every process of the system manager, as far as a recorded case asks for it. */
+/** The part of systemd's default environment that the recorded cases use. */
 const managerEnvironment = parseEnvAssignments(['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'])
 
 function compareStart(recorded: RecordedCase): readonly Difference[] {

@@ -1,6 +1,5 @@
 /**
- * Cases in which another behaviour is advised than the one of v0.9.1: that of the newer release, or one of neither.
- * By name of the case.
+ * The expected outcome of allocator cases in which flannel's releases disagree or are both wrong, by case name.
  */
 
 /** The expected outcome: that of a release, or an explicit one. */
@@ -24,10 +23,10 @@ export const advisedOutcomes: Readonly<Record<string, Advice>> = {
   'held by another public IP as a reservation': 'v0.28.9',
   'held by another host and out of range': 'v0.28.9',
   'previous in use and network full': 'v0.28.9',
-  // A reservation stays one, a lost race is run again.
+  // A reservation keeps having no TTL, and an allocation that loses a race is retried.
   'own reservation is reused and stays one': 'v0.9.1',
   'one lost race': 'v0.9.1',
-  // Keys are read as a whole.
+  // The whole key must be a subnet; a subnet with other text around it is ignored.
   'key with text around it': 'v0.28.9',
   // Both releases end with overlapping subnets.
   'overlapped by a lease of another length': {
@@ -40,7 +39,7 @@ export const advisedOutcomes: Readonly<Record<string, Advice>> = {
     ops: ['list', 'create-exists 10.5.77.0-24', 'list', 'create $SUBNET ttl=86400'],
     subnets: lowestWithout(77),
   },
-  // The release crashes after the deletion.
+  // flannel crashes here, after it has deleted the old lease.
   'own lease has no v6 part': {
     result: 'ok lease',
     ops: ['list', 'delete 10.42.3.0-24', 'create $SUBNET ttl=86400'],

@@ -27,10 +27,10 @@ import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '.
 import type { Difference, VectorSet } from '../vector-set.ts'
 import { advisedOutcomes } from './flannel-advice.ts'
 
-/** Draws of each case. */
+/** Each case runs with this many random seeds, because the allocator picks a subnet at random. */
 const seedsPerCase = 400
 
-/** Lists of keys up to this length must all be reached by the draws. */
+/** If an outcome allows at most this many subnets, each of them must be picked by some seed. */
 const reachedListMax = 8
 
 export const flannelAllocator: VectorSet = {
@@ -48,7 +48,7 @@ export const flannelAllocator: VectorSet = {
   ],
 }
 
-/** One way an allocation went, or may go. */
+/** An allowed outcome of an allocation: its result, its store operations, and the subnets that it may pick. */
 export type Outcome = { readonly result: string; readonly ops: readonly string[]; readonly subnets: readonly string[] }
 
 function compareAllocation(recorded: RecordedCase): readonly Difference[] {
@@ -105,7 +105,7 @@ const sameOps = (expected: readonly string[], actual: readonly string[], key: st
 
 type Entry = { readonly key: string; readonly value: string; readonly ttlSeconds?: number }
 
-/** One daemon against a store that behaves as the case says. */
+/** Runs one subnet allocation against a fake store with the case's leases and injected faults. */
 function runAllocation(
   recorded: RecordedCase,
   release: 'v0.9.1' | 'v0.28.9',
@@ -210,6 +210,6 @@ function compareKey(recorded: RecordedCase): readonly Difference[] {
   })
 }
 
-/** Reasons are for information; where a release dies, the key must be ignored. */
+/** If flannel ignored the key or crashed on it, we must ignore it. The recorded reason is not compared. */
 const ignoredAs = (expected: RecordedCase): RecordedCase =>
   Object.hasOwn(expected, 'ignored') || Object.hasOwn(expected, 'crash') ? { ignored: true } : expected

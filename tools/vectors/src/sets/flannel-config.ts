@@ -41,12 +41,12 @@ function compare(recorded: RecordedCase, release: ConfigValidationProfile): read
     return reading.ok
       ? differences(config, shown(reading.value.config, release))
       : [{ at: 'error', expected: undefined, actual: reading.error.message }]
-  // A subnet of length 33 and more was recorded for information: it has no address, refusing it is right.
+  // We must refuse the rest, including a SubnetLen above 32, which flannel accepts though it holds no address.
   if (reading.ok) return [{ at: 'config', expected: expected['error'], actual: shown(reading.value.config, release) }]
   return differences(errorExpected(recorded, expected), errorShown(expected, reading.error))
 }
 
-/** Kinds are compared, and the text of a rule; a crash may be any error, and so may a misreading of an IPv4 prefix. */
+/** The expected error: its kind, and its text for `rule`. Any error matches if flannel crashed or misread the input. */
 function errorExpected(recorded: RecordedCase, expected: RecordedCase): RecordedCase {
   if (isAnyError(expected) || textIn(recorded, 'name') === 'IPv6Network holds an IPv4 prefix') return {}
   const kind = textIn(expected, 'error_kind')
@@ -62,7 +62,7 @@ function errorShown(expected: RecordedCase, { kind, message }: ConfigProblem): R
   return kind === 'rule' ? { kind, text: message } : { kind }
 }
 
-/** As it was recorded: the members that the release has. */
+/** Converts a configuration to the recorded form, with only the fields that the release has. */
 function shown(config: NetworkConfig, release: ConfigValidationProfile): RecordedCase {
   const { ipv6 } = config
   return {

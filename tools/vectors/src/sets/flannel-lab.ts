@@ -1,5 +1,5 @@
 /**
- * Keys, subnet files and kernel states of a small overlay as flannel made them; each file is played with our flanneld in
+ * An overlay's keys, subnet files and kernel states, recorded from flannel. Each file is replayed with our flanneld in
  * network namespaces, on a store with the API that the release spoke. Needs root.
  */
 import { overlayObstacles, type StoreKind } from '@cluster/lab/overlay'
@@ -9,14 +9,14 @@ import { type PlayedPhases, playOverlay } from '../replay/overlay-script.ts'
 import type { VectorFolder, VectorSet } from '../vector-set.ts'
 
 /**
- * The releases whose state must be equalled, each on its store: the last one that many run with the v2 API, and one of those
- * with the v3 API. The others matter for what differs between them.
+ * The flannel releases whose recorded state we must match, with the store for each: a widely used release for the
+ * etcd v2 API, and one for v3. Recordings of other releases only document differences.
  */
 const stores: Readonly<Record<string, StoreKind>> = { 'v0.9.1': 'kvd', 'v0.20.2': 'etcd-v3' }
 
 const storeOf = (script: RecordedCase): StoreKind | undefined => stores[String(script['release'])]
 
-/** How many files are played beside each other: four hosts each, on two processors. */
+/** How many files are replayed concurrently. Each starts four hosts, and the limit assumes two CPUs. */
 const playsAtOnce = 3
 
 export const flannelLab: VectorSet = {
@@ -24,8 +24,8 @@ export const flannelLab: VectorSet = {
   cases: (folder, programs) => {
     const wanted = scripts(folder).filter(({ script }) => storeOf(script) !== undefined)
     const plays = new Map<number, Promise<PlayedPhases>>()
-    // A phase starts from the end of the one before: a whole file is played once, when its first case is run. The files
-    // behind it are played beside it, since each mostly waits.
+    // Each phase builds on the previous one, so a whole file is replayed once, when its first case runs. The next
+    // files start at the same time, because a replay mostly waits.
     const played = (index: number): Promise<PlayedPhases> | undefined => {
       for (const [at, { script }] of wanted.entries()) {
         if (at < index || at >= index + playsAtOnce || plays.has(at)) continue

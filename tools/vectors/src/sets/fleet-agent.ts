@@ -1,6 +1,6 @@
 /**
- * fleet's agent: one machine → the units it should have → its tasks. Decided under `fleetPolicy`; everything is
- * exact.
+ * fleet's agent: one machine → the units it should have → its tasks. Planned with `fleetPolicy`; the results
+ * must match exactly.
  */
 import {
   fleetPolicy,
@@ -26,13 +26,13 @@ export const fleetAgent: VectorSet = {
     ),
 }
 
-/** Target units are given with their text. */
+/** Compares the agent's tasks, for a case that lists the target units directly. */
 function compareTasks(recorded: RecordedCase): readonly Difference[] {
   const units = objectsIn(recorded, 'desired').map((each): TargetUnit => unitOf(each))
   return differences(recorded['tasks'], tasksOf(recorded, units), 'tasks')
 }
 
-/** The registry is given; the target units are an answer too. */
+/** Compares both the target units and the tasks, for a case that gives the registry's content. */
 function compareRound(recorded: RecordedCase): readonly Difference[] {
   const units = objectsIn(recorded, 'units').map((each) => {
     const target = each['target']

@@ -1,4 +1,4 @@
-/** Dialogues with the API of fleet 1.0, each with a new cluster. */
+/** Scripts recorded from the API of fleet 1.0. Each is replayed against a new cluster. */
 import { recordedFiles, textIn } from '../recorded-cases.ts'
 import { playFleetScript } from '../replay/fleet-script.ts'
 import type { VectorCase, VectorFolder, VectorSet } from '../vector-set.ts'
@@ -10,7 +10,7 @@ export const fleetApi: VectorSet = {
   notes: (folder) => deviationNotes(folder),
 }
 
-/** Every case with steps, of every file, but those that `isLeftOut`. */
+/** One case for each recorded script in the folder, except those for which `isLeftOut` is true. */
 export function scripts(
   folder: VectorFolder,
   deviations = fleetDeviations,
@@ -26,7 +26,7 @@ export function scripts(
   )
 }
 
-/** The steps of this folder in which we do otherwise, and why. */
+/** One note for each listed deviation that applies to this folder, with its reason. */
 export function deviationNotes(folder: VectorFolder, deviations = fleetDeviations): readonly string[] {
   const names = [...recordedFiles(folder, ['name', 'steps']), ...recordedFiles(folder, ['phase', 'requests'])].flatMap(
     ({ cases }) => cases.map((recorded) => textIn(recorded, 'phase' in recorded ? 'phase' : 'name')),

@@ -1,6 +1,6 @@
 /**
- * Steps in which fleetd does otherwise than fleet 1.0 on purpose, by case and step, or by phase. Traps:
- * docs/rules/fleet.md §12. What people notice is in docs/compatibility/fleet-v1.md.
+ * Steps in which fleetd deliberately differs from fleet 1.0, by case and step, or by phase. "trap N" refers to
+ * docs/rules/fleet.md §12. User-visible differences are in docs/compatibility/fleet-v1.md.
  */
 import { idOf } from '@cluster/testing/support/api-cluster'
 import type { StepDeviations } from '../replay/fleet-script.ts'

@@ -1,6 +1,6 @@
 /**
- * fleet's engine: one cluster → its first round and the placement that settles. Decided under `fleetPolicy`, which
- * visits in name order, so that everything recorded for name order must be exact.
+ * fleet's engine: one cluster → its first round and the placement that settles. Planned with `fleetPolicy`, which
+ * visits units in name order, so the results recorded for that order must match exactly.
  */
 import {
   applyTasks,
@@ -161,7 +161,7 @@ function given(recorded: RecordedCase, field: string, within: string, actual: un
   return differences(recorded[field], actual, within === '' ? field : `${within}.${field}`)
 }
 
-/** A number, or `[min, max]`, neither of which name order may exceed: it is among the quicker orders. */
+/** Checks `actual` against a recorded number, or the maximum of a recorded `[min, max]`. A lower value passes. */
 function atMost(at: string, expected: unknown, actual: number): readonly Difference[] {
   const most = Array.isArray(expected) ? expected[1] : expected
   return typeof most === 'number' && actual > most ? [{ at, expected, actual }] : []
@@ -173,7 +173,7 @@ function within(at: string, expected: unknown, actual: number): readonly Differe
   return actual < least || actual > most ? [{ at, expected, actual }] : []
 }
 
-/** All of the expected names; or, where a number is recorded, at least as many. */
+/** Checks that `actual` contains all expected names or, if a number is recorded, at least that many. */
 function every(at: string, expected: unknown, actual: readonly string[]): readonly Difference[] {
   if (typeof expected === 'number') return actual.length < expected ? [{ at, expected, actual: actual.length }] : []
   if (!Array.isArray(expected)) return []

@@ -1,6 +1,6 @@
 /**
- * Steps of the dialogues with fleetctl 1.0 in which ours does otherwise on purpose, by reason. Traps: docs/rules/fleet.md
- * §12; what people notice is in docs/compatibility/fleet-v1.md.
+ * Recorded steps in which our fleetctl deliberately differs from fleetctl 1.0, by reason. "trap N" refers to
+ * docs/rules/fleet.md §12. User-visible differences are in docs/compatibility/fleet-v1.md.
  */
 import type { StepDeviations } from '../replay/fleet-script.ts'
 

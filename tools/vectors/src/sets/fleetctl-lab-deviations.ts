@@ -1,4 +1,4 @@
-/** As fleetctl-deviations.ts, for the dialogues on real machines. The templates are those of replay/machine-script.ts. */
+/** Deviations from fleetctl 1.0 in the scripts that run on lab machines. Placeholders: replay/machine-script.ts. */
 import { byStep } from './fleetctl-deviations.ts'
 
 const cell = (machine: number): string => `{{m${machine}.short}}.../{{m${machine}.ip}}`
@@ -12,7 +12,7 @@ const statusHere = (unit: string, description: string, program: string): string 
 
 {{log of node1}}
 `
-/** What fleetd knows of another machine. */
+/** The output of `fleetctl status` for a unit on another machine, which comes from fleetd. */
 const statusOn = (machine: number, heading: string, state = 'active (running)'): string => `${heading}
      Loaded: loaded
      Active: ${state}

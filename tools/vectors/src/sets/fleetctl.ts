@@ -7,10 +7,10 @@ import { deviationNotes, scripts } from './fleet-api.ts'
 import { fleetctlDeviations } from './fleetctl-deviations.ts'
 import { fleetctlLabDeviations } from './fleetctl-lab-deviations.ts'
 
-/** They are about ssh, systemctl and journalctl, which only real machines have. */
+/** The scripts that need lab machines, because they use ssh, systemctl or journalctl. */
 const onMachines: ReadonlySet<string> = new Set(['status-journal', 'ssh', 'ssh-known-hosts', 'tunnel', 'fd-forward'])
 
-/** Dialogues of fleetctl 1.0 with a cluster. */
+/** Scripts recorded from fleetctl 1.0, replayed against an in-process cluster. */
 export const fleetctl: VectorSet = {
   name: 'fleetctl',
   cases: (folder) => scripts(folder, fleetctlDeviations, (name) => onMachines.has(name)),
@@ -22,7 +22,7 @@ export const fleetctl: VectorSet = {
   ],
 }
 
-/** The rest of them, on machines of the lab. Needs root. */
+/** The fleetctl scripts that need systemd and sshd, replayed on lab machines. Needs root. */
 export const fleetctlLab: VectorSet = {
   name: 'fleetctl-lab',
   recordedAs: fleetctl.name,
@@ -46,7 +46,7 @@ export const fleetctlLab: VectorSet = {
   obstacles: () => missingRequirements(hostFacts()),
 }
 
-/** One after the other, on machines that are booted once. */
+/** Boots the lab once, and replays the scripts on it in order. */
 async function playAll(all: readonly RecordedCase[]): Promise<readonly (readonly Difference[])[]> {
   await using machines = await openSshMachines()
   const found: (readonly Difference[])[] = []

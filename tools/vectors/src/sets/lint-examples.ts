@@ -1,4 +1,4 @@
-/** Units of the lint catalogue, each with what `systemd-analyze verify` of systemd 252 printed: the finding is ours. */
+/** An example unit for each of our lint rules, with the output of `systemd-analyze verify` from systemd 252. */
 import { type LintFile, type LintTargetFacts, lintCatalogue, lintUnits } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
@@ -48,7 +48,7 @@ function lintDifferences(recorded: RecordedCase): readonly Difference[] {
   ]
 }
 
-/** Whether the program said anything, and whether it failed. */
+/** Classifies a recorded run of `systemd-analyze verify` as `fails`, `warns` or `silent`. */
 const verifyOf = ({ exit, output }: RecordedCase): string =>
   exit !== 0 ? 'fails' : Array.isArray(output) && output.length > 0 ? 'warns' : 'silent'
 
@@ -59,5 +59,5 @@ function verifyOfCatalogue(id: string, recorded: RecordedCase): string | undefin
     : lintCatalogue.find((entry) => entry.id === id)?.verify
 }
 
-/** Units or programs were missing on the recording machine, which is another finding. */
+/** Rules whose example failed `verify` for another reason: a unit or program was missing on the recording machine. */
 const failsOtherwise: ReadonlySet<string> = new Set(['UF054', 'UF055', 'UF082'])

@@ -1,10 +1,10 @@
-/** Recorded from the generator of podman 5.8: a root with Quadlet files → the services it writes, and what it refuses. */
+/** Recorded from podman 5.8's generator: a root with Quadlet files → the services it writes, and what it refuses. */
 import { type QuadletErrorKind, type QuadletFile, type QuadletProblem, translateQuadlet } from '@cluster/quadlet'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
-/** Files whose cases have `expected`, and the newest answer of those with one for each release. */
+/** Compares each case with its `expected` result or, if it has one per podman release, with the newest. */
 export const quadlet: VectorSet = {
   name: 'quadlet',
   cases: (folder) =>

@@ -1,4 +1,4 @@
-/** Recorded from the core of etcd: membership changes, one after the other → the configuration, or why there is none. */
+/** Recorded from etcd's Raft library: a series of membership changes → each new configuration, or the refusal. */
 import {
   type Configuration,
   type ConfigurationChange,
@@ -54,7 +54,7 @@ function recordedStep(step: RecordedCase): ReturnType<typeof classifyChange> {
   }
 }
 
-/** The original has a word for each of the two changes that a joint configuration refuses; for us there is one reason. */
+/** Maps a recorded refusal to our name for it. etcd's `alreadyJoint` and `stillJoint` both become `still-joint`. */
 const recordedRefusal = ({ refused }: RecordedCase): unknown =>
   refused === 'alreadyJoint'
     ? 'still-joint'

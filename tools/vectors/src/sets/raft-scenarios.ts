@@ -1,6 +1,6 @@
 /**
- * Recorded from the core of etcd: commands to members, their disks and their network → how each member stands after each
- * command. What a correct core may choose is not compared: each step names it as `free`.
+ * Recorded from etcd's Raft library: commands to members, disks and network → each member's state after each command.
+ * Fields in which correct implementations may differ are listed in the step's `free`, and are not compared.
  */
 import type { Proposal, Raft } from '@cluster/raft'
 import { differences } from '../differences.ts'
@@ -35,7 +35,7 @@ function missingFeature(recorded: RecordedCase): string | undefined {
   const settings = objectIn(recorded, 'settings')
   if (settings['uncheckedChanges'] === true) return 'ours checks every membership change'
   if (settings['leaseReads'] === true) return 'ours has no reads by lease'
-  // Each of its commands waits for a message that leaves later here.
+  // This scenario's commands deliver vote requests that our Raft has not sent yet at that point.
   if (recorded['name'] === 'late word from the disk') return 'ours asks for votes only when its own is durable'
   return undefined
 }
@@ -48,7 +48,7 @@ const ownChoices: Readonly<Record<string, string>> = {
   'both 7': 'ours sends entries together that came while the disk was hanging',
 }
 
-/** Up to the first command after which something differs: the rest follows from it. */
+/** Replays a scenario and stops at the first command with differences, because later ones would follow from it. */
 function compareScenario(recorded: RecordedCase): readonly Difference[] {
   const world = new RaftWorld(recorded)
   const steps = objectsIn(recorded, 'steps')

@@ -27,7 +27,7 @@ function compare(recorded: RecordedCase): readonly Difference[] {
   ]
 }
 
-/** A recorded machine; what it does not have is null there. */
+/** Converts a recorded machine to a specifier context. Values that the machine lacked are recorded as null. */
 export function contextOf(context: RecordedCase): SpecifierContext {
   const { prettyHostName, fragmentPath } = context
   return {

@@ -113,7 +113,7 @@ function pathMessage(remark: ReturnType<typeof pathEscapeProblem>, isEscaped: bo
   if (remark === undefined) return undefined
   const isInvalid = remark === 'empty' || remark === 'too-long'
   const expectation = isInvalid ? 'a valid' : remark === 'relative' ? 'an absolute' : 'a normalized'
-  // The program's own words, the missing “to” included.
+  // The exact wording of systemd-escape, including its missing “to”.
   const warning = `escaping is likely not going ${isInvalid ? '' : 'to '}be reversible`
   const outcome = isEscaped ? warning : 'failed to escape'
   return `Input 'TEXT' is not ${expectation} file system path, ${outcome}.`

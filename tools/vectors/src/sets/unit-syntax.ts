@@ -1,4 +1,4 @@
-/** Recorded from systemd 252 and fleet 1.0: the text of a unit → the unit as systemd loads it, and as fleet reads it. */
+/** Recorded from systemd 252 and fleet 1.0: a unit's text → the unit as systemd loads it, and as fleet reads it. */
 import {
   decodeBytes,
   encodeText,
@@ -51,7 +51,7 @@ const textCases = (folder: VectorFolder): readonly VectorCase[] =>
     })),
   )
 
-/** The lossless model gives back what was read. */
+/** Checks that parsing and rendering reproduce the text exactly. */
 function sourceDifferences(text: string | Uint8Array): readonly Difference[] {
   const read = typeof text === 'string' ? text : decodeBytes(text)
   return renderUnitFile(parseUnitFile(text)) === read
@@ -156,7 +156,7 @@ function corpusFile(folder: VectorFolder, recorded: RecordedCase): Uint8Array | 
     try {
       return folder.readBytes(place)
     } catch {
-      // the file lies in another place, or is not at hand at all: then the case is left out, with a note
+      // Try the next location. If none has the file, the case is skipped with a note.
     }
   }
   return undefined

@@ -22,7 +22,7 @@ import type { Difference, VectorCase, VectorFolder, VectorSet } from '../vector-
 /**
  * Files whose cases have `section`, `key`, `value` and `property`: compared are whether the value is accepted, the
  * complaints, whether the unit loads, and the value itself where the library reads values of its type (calendar
- * expressions, lists of processors and flags of filters are kept as text). Files with `sections`: what is known of each key.
+ * expressions, CPU lists and filter flags are kept as text). Files with `sections` list the properties of each key.
  */
 export const unitValues: VectorSet = {
   name: 'unit-values',
@@ -40,7 +40,7 @@ const valueCases = (folder: VectorFolder): readonly VectorCase[] =>
 
 const contextOf = (json: unknown): RecordedCase => (isRecorded(json) ? objectIn(json, 'context') : {})
 
-/** A good unit of each type with one line more. */
+/** For each section, a valid unit to put the tested line in: its type, and the text before and after the line. */
 const surroundings: Readonly<Record<string, readonly [type: string, before: string, behind: string]>> = {
   Unit: ['service', '[Service]\nExecStart=/bin/true\n[Unit]\n', ''],
   Service: ['service', '[Service]\nExecStart=/bin/true\n', ''],
@@ -109,7 +109,7 @@ const sizeOf = (text: string): number | undefined => {
   return text === 'infinity' ? infinity : size.ok ? Number(size.value) : undefined
 }
 
-/** Values as numbers and words, by the type that the recorder gives; absent or `undefined`: kept as text. */
+/** A parser for each recorded value type. A value is not compared if it has no parser or yields `undefined`. */
 const readers: Readonly<Record<string, Read>> = {
   'time span': span,
   'time span, 0 = infinity': (text) => (span(text) === 0 ? infinity : span(text)),
@@ -147,7 +147,7 @@ const readers: Readonly<Record<string, Read>> = {
   },
 }
 
-/** Lists of plain words; what has parts or flags is kept as it was written. */
+/** Compares the value of a word-list setting. Lists are compared only for the keys in `textKeys`. */
 function wordDifferences(recorded: RecordedCase, kept: readonly string[]): readonly Difference[] {
   const { parsed } = recorded
   // each text for standard input gets a line end
@@ -158,7 +158,7 @@ function wordDifferences(recorded: RecordedCase, kept: readonly string[]): reado
   return textKeys.has(textIn(recorded, 'key')) ? differences(inOrder(parsed), inOrder(kept), 'parsed') : []
 }
 
-/** Keys whose words the bus shows as they are kept. */
+/** List settings whose words systemd's D-Bus API returns unchanged. */
 const textKeys: ReadonlySet<string> = new Set([
   'ReadWritePaths',
   'InaccessiblePaths',

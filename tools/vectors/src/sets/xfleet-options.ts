@@ -16,7 +16,7 @@ import { differences } from '../differences.ts'
 import { type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
-/** Files of the folder that are lists of cases with `id`, `name` and `content`. All fields of a case are exact. */
+/** Files of the folder that are lists of cases with `id`, `name` and `content`. All fields must match exactly. */
 export const xfleetOptions: VectorSet = {
   name: 'xfleet-options',
   cases: (folder) =>
